@@ -73,21 +73,23 @@ enum LuaBaseLibrary {
 
   private static func next(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let table = try run.table(arguments, 0)
-    let key = arguments.count > 1 ? arguments[1] : .nil
-    guard let place = try place(after: key, in: table, run) else { return run.results(.nil) }
+    let key = arguments.count > 1 ? arguments[1].borrowed : .nil
+    guard let place = try place(after: key, in: .passUnretained(table), run) else { return run.results(.nil) }
     return run.results(table.key(at: place), table.value(at: place))
   }
 
   /// Returns the position of the next pair for `pairs`, or nil after the last one.
-  @inline(__always) static func place(after key: LuaValue, in table: LuaTable, _ run: LuaRun) throws(LuaError)
+  @inline(__always) static func place(
+    after key: BorrowedLuaValue, in table: Unmanaged<LuaTable>, _ run: LuaRun
+  ) throws(LuaError)
     -> Int?
   {
     try run.charge(8 * key.length)
-    guard let (place, passed) = table.next(after: key, guess: &run.pairGuess) else {
+    guard let (place, passed) = table.use({ $0.next(after: key, guess: &run.pairGuess) }) else {
       throw run.failure("invalid key to 'next'")
     }
     try run.charge(16 * passed)
-    return place < table.placeCount ? place : nil
+    return place < table.use { $0.placeCount } ? place : nil
   }
 
   private static func pairs(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {

@@ -47,15 +47,18 @@ enum LuaJSON {
   // MARK: - Writing
 
   private static func encode(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let value = try run.any(arguments, 0)
+    _ = try run.any(arguments, 0)
     return run.results(
-      try run.makeString { text throws(LuaError) in try write(value, into: &text, depth: 0, run) })
+      try run.makeString { text throws(LuaError) in
+        try write(arguments[0].borrowed, into: &text, depth: 0, run)
+      })
   }
 
   private static func write(
-    _ value: LuaValue, into text: inout ByteBuffer, depth: Int, _ run: LuaRun
+    _ value: BorrowedLuaValue, into text: inout ByteBuffer, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
-    try run.charge(LuaExecutionCost.node + 32 * value.length + value.textUnits)
+    try run.charge(LuaExecutionCost.node + 33 * value.length)
+    if case .number(let number) = value { try run.charge(LuaNumber.units(number)) }
     try run.allocate(value.length)
     switch value {
     case .nil, .null: text.append(word: "null")
@@ -66,13 +69,15 @@ enum LuaJSON {
       }
       guard number.isFinite || !run.json.writesInvalidNumbersAsNull else { return text.append(word: "null") }
       try run.json.write(number, into: &text, run)
-    case .string(let bytes): bytes.withText { write($0, into: &text) }
+    case .string(let string): write(string, into: &text)
     case .table(let table):
       guard depth < run.json.encodingDepthMax else {
         throw run.failure("Cannot serialise, excessive depth (\(depth + 1))")
       }
-      try run.nested(1) { () throws(LuaError) in try write(table, into: &text, depth: depth + 1, run) }
-    case .function, .cell: throw run.failure("Cannot serialise \(value.typeName): type not supported")
+      try run.nested(1) { () throws(LuaError) in
+        try write(table.takeUnretainedValue(), into: &text, depth: depth + 1, run)
+      }
+    case .function: throw run.failure("Cannot serialise function: type not supported")
     }
   }
 
@@ -83,7 +88,7 @@ enum LuaJSON {
     if let count = try arrayCount(table, run) {
       for place in 1...count {
         text.append(UInt8(ascii: place > 1 ? "," : "["))
-        try write(table[.number(Double(place))], into: &text, depth: depth, run)
+        try write(table.borrow(.number(Double(place))), into: &text, depth: depth, run)
       }
       return text.append(UInt8(ascii: "]"))
     }
@@ -91,15 +96,18 @@ enum LuaJSON {
     let start = text.count
     for place in 0..<table.placeCount where table.hasPair(at: place) {
       if text.count > start { text.append(UInt8(ascii: ",")) }
-      let key = table.key(at: place)
-      guard let name = key.bytes else {
-        throw run.failure("Cannot serialise table: table key must be a number or string")
+      switch table.borrowKey(at: place) {
+      case .string(let name):
+        try run.charge(LuaExecutionCost.node + 32 * name.count)
+        write(name, into: &text)
+      case .number(let number):
+        let name = LuaNumber.text(number)
+        try run.charge(LuaExecutionCost.node + 32 * name.count + LuaNumber.units(number))
+        name.withText { write($0, into: &text) }
+      default: throw run.failure("Cannot serialise table: table key must be a number or string")
       }
-      try run.charge(LuaExecutionCost.node + 32 * name.count)
-      if case .number = key { try run.charge(key.textUnits) }
-      name.withText { write($0, into: &text) }
       text.append(UInt8(ascii: ":"))
-      try write(table.value(at: place), into: &text, depth: depth, run)
+      try write(table.borrowValue(at: place), into: &text, depth: depth, run)
     }
     text.append(UInt8(ascii: "}"))
   }
@@ -108,7 +116,7 @@ enum LuaJSON {
   private static func arrayCount(_ table: LuaTable, _ run: LuaRun) throws(LuaError) -> Int? {
     var highest = 0.0
     for place in 0..<table.placeCount where table.hasPair(at: place) {
-      guard case .number(let number) = table.key(at: place), number >= 1,
+      guard case .number(let number) = table.borrowKey(at: place), number >= 1,
         place < table.count || number == number.rounded()
       else { return nil }
       highest = max(highest, number)

@@ -217,7 +217,10 @@ enum LuaStringLibrary {
       try expand(template, range, search, to: &result, run)
       return try charge(for: result.count - start)
     case .number, .string: value = replacement
-    case .table: value = try run.index(replacement, try search.found(range)[0])
+    case .table:
+      let key = try search.found(range)[0]
+      value = try key.lend { text throws(LuaError) in try run.index(replacement.borrowed, text, original: key)
+      }
     case .function: value = try run.call(replacement, try search.found(range))
     default: throw run.badArgument(2, "string/function/table expected")
     }

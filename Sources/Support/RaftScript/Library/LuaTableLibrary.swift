@@ -19,7 +19,7 @@ enum LuaTableLibrary {
   private static func visitPairs(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let (table, function) = (try run.table(arguments, 0), try run.any(arguments, 1))
     var key = LuaValue.nil
-    while let (place, passed) = table.next(after: key, guess: &run.pairGuess) {
+    while let (place, passed) = key.lend({ table.next(after: $0, guess: &run.pairGuess) }) {
       try run.charge(8 * key.length + 16 * passed)
       guard place < table.placeCount else { return .none }
       key = table.key(at: place)

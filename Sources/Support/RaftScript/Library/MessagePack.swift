@@ -18,25 +18,26 @@ enum MessagePack {
   private static func pack(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard !arguments.isEmpty else { throw run.badArgument(0, "MessagePack pack needs input.") }
     let packed = try run.makeString { bytes throws(LuaError) in
-      for place in arguments.indices { try write(arguments[place], into: &bytes, depth: 0, run) }
+      for place in arguments.indices { try write(arguments[place].borrowed, into: &bytes, depth: 0, run) }
     }
     return run.results(packed)
   }
 
   private static func write(
-    _ value: LuaValue, into bytes: inout ByteBuffer, depth: Int, _ run: LuaRun
+    _ value: BorrowedLuaValue, into bytes: inout ByteBuffer, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
     try run.charge(LuaExecutionCost.node + value.length)
     try run.allocate(value.length)
     switch value {
-    case .nil, .null, .function, .cell: bytes.append(0xC0)
+    case .nil, .null, .function: bytes.append(0xC0)
     case .boolean(let value): bytes.append(value ? 0xC3 : 0xC2)
     case .number(let number): write(number, into: &bytes)
     case .string(let text):
       writeHeader(text.count, short: (0xA0, 32), 0xD9, 0xDA, 0xDB, into: &bytes)
-      bytes.append(bytes: text)
-    case .table(let table):
+      bytes.append(text: text)
+    case .table(let borrowed):
       guard depth < depthMax else { return bytes.append(0xC0) }
+      let table = borrowed.takeUnretainedValue()
       let count = table.pairCount
       try run.charge(LuaExecutionCost.item * table.placeCount)
       let isArray = count == table.count && (run.isFirstEdition || !table.hasNames)
@@ -46,8 +47,8 @@ enum MessagePack {
         writeHeader(count, short: (0x80, 16), nil, 0xDE, 0xDF, into: &bytes)
       }
       for place in 0..<table.placeCount where table.hasPair(at: place) {
-        if !isArray { try write(table.key(at: place), into: &bytes, depth: depth + 1, run) }
-        try write(table.value(at: place), into: &bytes, depth: depth + 1, run)
+        if !isArray { try write(table.borrowKey(at: place), into: &bytes, depth: depth + 1, run) }
+        try write(table.borrowValue(at: place), into: &bytes, depth: depth + 1, run)
       }
     }
   }

@@ -48,6 +48,11 @@ struct LuaRegisterStack: ~Copyable {
     }
   }
 
+  /// Returns an operand, which is valid until its register changes.
+  @inline(__always) func borrow(_ operand: Int, _ frame: LuaCallFrame) -> BorrowedLuaValue {
+    self[operand, frame].borrowed
+  }
+
   func number(_ operand: Int, _ frame: LuaCallFrame) -> Double? {
     if case .number(let number) = self[operand, frame] { number } else { nil }
   }

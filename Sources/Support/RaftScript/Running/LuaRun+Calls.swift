@@ -156,8 +156,9 @@ extension LuaRun {
     line = instruction.line
     let (first, place) = (frame.base + instruction.left, frame.base + instruction.free)
     stack.reserve(upTo: place + 3)
-    if case .function(let called) = stack[first], let iteration = called.iteration,
-      case .table(let table) = stack[first + 1], hasRoom(for: Self.nativeLevels),
+    if case .function(let called) = stack[first].borrowed,
+      let iteration = called._withUnsafeGuaranteedRef({ $0.iteration }),
+      case .table(let table) = stack[first + 1].borrowed, hasRoom(for: Self.nativeLevels),
       iteration == .pairs || stack.number(instruction.left + 2, frame) != nil
     {
       return try iterate(table, iteration, instruction, frame)
@@ -176,27 +177,30 @@ extension LuaRun {
 
   /// Does what a call of the iterator of `pairs` or `ipairs` does, at the same cost, but sets the variables directly.
   @inline(__always) private func iterate(
-    _ table: LuaTable, _ iteration: LuaFunction.Iteration, _ instruction: InstructionPointer,
+    _ table: Unmanaged<LuaTable>, _ iteration: LuaFunction.Iteration, _ instruction: InstructionPointer,
     _ frame: LuaCallFrame
   ) throws(LuaError) -> Bool {
     try charge(LuaExecutionCost.call + 2 * LuaExecutionCost.item)
     functionName = iteration.name
     let control = frame.base + instruction.left + 2
-    var value = LuaValue.nil
+    let found: Int?
     if iteration == .items, case .number(let index) = stack[control] {
-      value = table[.number(index + 1)]
+      found = table.use { table in
+        table.position(of: .number(index + 1)).flatMap { table.hasPair(at: $0) ? $0 : nil }
+      }
       stack.put(.number(index + 1), at: control)
-    } else if let place = try LuaBaseLibrary.place(after: stack[control], in: table, self) {
-      value = table.value(at: place)
-      stack.put(table.key(at: place), at: control)
+    } else {
+      found = try LuaBaseLibrary.place(after: stack[control].borrowed, in: table, self)
+      if let found { stack.put(table.use { $0.key(at: found) }, at: control) }
     }
     // Even nothing may not fit, after a command's reply has taken the last memory.
-    try allocate(value.isNil ? 0 : stack[control].length + value.length)
-    guard !value.isNil else { return false }
+    try allocate(
+      found.map { place in stack[control].length + table.use { $0.borrowValue(at: place).length } } ?? 0)
+    guard let found else { return false }
     try charge(LuaExecutionCost.item * instruction.detail)
     stack.put(stack[control], instruction.right, frame)
     guard instruction.detail > 1 else { return true }
-    stack.put(value, instruction.right + 1, frame)
+    stack.put(table.use { $0.value(at: found) }, instruction.right + 1, frame)
     for offset in 2..<instruction.detail { stack.put(.nil, instruction.right + offset, frame) }
     return true
   }

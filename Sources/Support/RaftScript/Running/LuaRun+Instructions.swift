@@ -165,14 +165,18 @@ extension LuaRun {
     throws(LuaError) -> Bool
   {
     prepare(instruction, frame)
-    try charge(min(stack[instruction.left, frame].length, stack[instruction.right, frame].length))
+    let (one, two) = (stack.borrow(instruction.left, frame), stack.borrow(instruction.right, frame))
+    try charge(min(one.length, two.length))
     guard instruction.operation == .equal else {
+      if case (.string(let one), .string(let two)) = (one, two) {
+        return instruction.operation == .less ? one.precedes(two) : !two.precedes(one)
+      }
       return try isLess(
         stack[instruction.left, frame], stack[instruction.right, frame],
         orEqual: instruction.operation != .less)
     }
-    if stack[instruction.left, frame].isSame(as: stack[instruction.right, frame]) { return true }
-    guard case .table = stack[instruction.right, frame] else { return false }
+    if one.isSame(as: two) { return true }
+    guard case .table = two else { return false }
     return try isEqualByMetatable(stack[instruction.left, frame], stack[instruction.right, frame])
   }
 

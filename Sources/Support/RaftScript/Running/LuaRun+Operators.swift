@@ -2,7 +2,6 @@ import RaftCore
 
 /// The metatable keys that change a table's behavior.
 enum Metamethod {
-  static let index = LuaValue.text("__index")
   static let newIndex = LuaValue.text("__newindex")
   static let call = LuaValue.text("__call")
   static let equal = LuaValue.text("__eq")

@@ -4,23 +4,31 @@ import RaftCore
 extension LuaRun {
   private static let indirectionsMax = 100
 
-  func index(_ value: LuaValue, _ key: LuaValue, title: LuaVariableDescription? = nil) throws(LuaError)
-    -> LuaValue
+  /// Returns the value at a key, as the metatables define it.
+  ///
+  /// - Parameter original: The key that was borrowed, for a metamethod.
+  func index(
+    _ value: BorrowedLuaValue, _ key: BorrowedLuaValue, original: @autoclosure () -> LuaValue,
+    title: @autoclosure () -> LuaVariableDescription? = nil
+  )
+    throws(LuaError) -> LuaValue
   {
     var object = value
     for _ in 0..<Self.indirectionsMax {
       try charge(LuaExecutionCost.lookup(key))
-      let handler: LuaValue
+      let handler: BorrowedLuaValue
       switch object {
       case .table(let table):
-        let found = table[key]
-        guard found.isNil, let metatable = table.metatable else { return found }
-        handler = metatable[Metamethod.index]
+        if let place = table.use({ $0.position(of: key) }), table.use({ $0.hasPair(at: place) }) {
+          return table.use { $0.value(at: place) }
+        }
+        let metatable = table.use { $0.metatable.map(Unmanaged.passUnretained) }
+        handler = metatable?.use { $0.borrow(.string(LuaText("__index"))) } ?? .nil
         if handler.isNil { return .nil }
-      case .string: handler = library.strings
-      default: throw failure("attempt to index \(describe(object, title))")
+      case .string: handler = library.strings.borrowed
+      default: throw failure("attempt to index \(describe(object.owned, title()))")
       }
-      if case .function = handler { return try call(handler, object, key) }
+      if case .function = handler { return try call(handler.owned, object.owned, original()) }
       object = handler
     }
     throw failure("loop in gettable")
@@ -35,7 +43,7 @@ extension LuaRun {
         throw failure("attempt to index \(describe(object, title))")
       }
       guard let metatable = table.metatable, table[key].isNil else { return try set(table, key, new) }
-      try charge(LuaExecutionCost.lookup(key))
+      try charge(LuaExecutionCost.lookup(key.borrowed))
       let handler = metatable[Metamethod.newIndex]
       if handler.isNil { return try set(table, key, new) }
       if case .function = handler {
@@ -48,13 +56,13 @@ extension LuaRun {
   }
 
   /// Sets a value in a table directly, ignoring its metatable.
-  package func set(_ table: LuaTable, _ key: LuaValue, _ value: LuaValue) throws(LuaError) {
-    try charge(LuaExecutionCost.store(key))
+  package func set(_ table: LuaTable, _ key: LuaValue, _ value: consuming LuaValue) throws(LuaError) {
+    try charge(LuaExecutionCost.store(key.borrowed))
     guard !table.isReadOnly else { throw failure("Attempt to modify a readonly table") }
     if key.isNil { throw failure("table index is nil") }
     if case .number(let number) = key, number.isNaN { throw failure("table index is NaN") }
     try allocate(LuaExecutionCost.pairBytes)
-    table[key] = value
+    table.set(value, for: key)
     guard table.rehashedBytes > 0 else { return }
     try charge(8 * table.rehashedBytes)
     table.rehashedBytes = 0
@@ -81,11 +89,13 @@ extension LuaRun {
 
   func loadGlobal(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     try chargeForSlowCase(LuaExecutionCost.item)
-    var value = global(stack[instruction.left, frame])
+    let key = stack.borrow(instruction.left, frame)
+    var value = global(key)
     if value.isNil {
-      value = library.globals.value(at: guesses[instruction.guess], named: stack[instruction.left, frame])
+      value = Unmanaged.passUnretained(library.globals).use {
+        $0.value(named: key, guess: &guesses[instruction.guess])
+      }
     }
-    if value.isNil { value = search(stack[instruction.left, frame], in: library.globals, instruction) }
     guard !value.isNil else {
       let name = String(decoding: stack[instruction.left, frame].bytes ?? [], as: UTF8.self)
       throw failure("Script attempted to access nonexistent global variable '\(name)'", at: instruction.line)
@@ -93,33 +103,24 @@ extension LuaRun {
     stack.put(value, instruction.target, frame)
   }
 
-  /// Returns the value at a name, and remembers its position for the next time.
-  private func search(_ name: LuaValue, in table: LuaTable, _ instruction: InstructionPointer) -> LuaValue {
-    guard let place = table.place(of: name) else { return .nil }
-    guesses[instruction.guess] = place
-    return table.value(at: place, named: name)
-  }
-
   @inline(__always) func loadIndex(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
   {
     guard let key = stack.number(instruction.right, frame),
-      case .table(let table) = stack[instruction.left, frame]
-    else {
-      return try loadOthers(instruction, frame)
-    }
-    try finishLoad(table.item(at: key), units: LuaExecutionCost.node, instruction, frame)
+      case .table(let table) = stack.borrow(instruction.left, frame)
+    else { return try loadOthers(instruction, frame) }
+    try finishLoad(table.use { $0.item(at: key) }, units: LuaExecutionCost.node, instruction, frame)
   }
 
-  @inline(__always) func loadField(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
-  {
-    guard case .table(let table) = stack[instruction.left, frame] else {
+  func loadField(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
+    guard case .table(let table) = stack.borrow(instruction.left, frame) else {
       return try loadOthers(instruction, frame)
     }
-    let value = table.value(at: guesses[instruction.guess], named: stack[instruction.right, frame])
-    try finishLoad(value, units: LuaExecutionCost.lookup(stack[instruction.right, frame]), instruction, frame)
+    let key = stack.borrow(instruction.right, frame)
+    let value = table.use { $0.value(named: key, guess: &guesses[instruction.guess]) }
+    try finishLoad(value, units: LuaExecutionCost.lookup(key), instruction, frame)
   }
 
-  private func finishLoad(
+  @inline(__always) private func finishLoad(
     _ value: consuming LuaValue, units: Int, _ instruction: InstructionPointer, _ frame: LuaCallFrame
   )
     throws(LuaError)
@@ -134,15 +135,9 @@ extension LuaRun {
     throws(LuaError)
   {
     prepare(instruction, frame)
-    let (object, key) = (stack[instruction.left, frame], stack[instruction.right, frame])
-    if instruction.operation == .loadField, case .table(let table) = object {
-      let value = search(key, in: table, instruction)
-      if !value.isNil || table.metatable == nil {
-        try charge(LuaExecutionCost.lookup(key))
-        return stack.put(value, instruction.target, frame)
-      }
-    }
-    let value = try index(object, key, title: frame.title(instruction))
+    let value = try index(
+      stack.borrow(instruction.left, frame), stack.borrow(instruction.right, frame),
+      original: stack[instruction.right, frame], title: frame.title(instruction))
     stack.put(value, instruction.target, frame)
   }
 
@@ -151,32 +146,37 @@ extension LuaRun {
 
   @inline(__always) func storeIndex(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
   {
-    guard let key = stack.number(instruction.left, frame),
-      case .table(let table) = stack[instruction.target, frame],
-      table.storeItem(stack[instruction.right, frame], at: key)
+    guard let key = stack.number(instruction.left, frame) else { return try storeField(instruction, frame) }
+    guard case .table(let table) = stack.borrow(instruction.target, frame),
+      !stack[instruction.right, frame].isNil,
+      table.use({ $0.storeItem(stack[instruction.right, frame], at: key) })
     else { return try storeOthers(instruction, frame) }
     line = instruction.line
     try charge(LuaExecutionCost.entry)
     try allocate(LuaExecutionCost.pairBytes)
   }
 
-  func storeField(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
-    guard case .table(let table) = stack[instruction.target, frame],
-      table.replaceValue(
-        at: guesses[instruction.guess], named: stack[instruction.left, frame],
-        with: stack[instruction.right, frame])
+  /// Stores a value at a key that isn't a number.
+  @inline(never) func storeField(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
+    let key = stack.borrow(instruction.left, frame)
+    guard case .table(let table) = stack.borrow(instruction.target, frame),
+      !stack[instruction.right, frame].isNil,
+      table.use({
+        $0.replaceValue(named: key, guess: &guesses[instruction.guess], with: stack[instruction.right, frame])
+      })
     else { return try storeOthers(instruction, frame) }
     line = instruction.line
-    try charge(LuaExecutionCost.store(stack[instruction.left, frame]))
+    try charge(LuaExecutionCost.store(key))
     try allocate(LuaExecutionCost.pairBytes)
   }
 
   private func storeOthers(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     prepare(instruction, frame)
-    let (object, key) = (stack[instruction.target, frame], stack[instruction.left, frame])
-    if instruction.operation == .storeField, case .table(let table) = object {
-      _ = search(key, in: table, instruction)
+    if case .table(let table) = stack[instruction.target, frame], table.metatable == nil {
+      return try set(table, stack[instruction.left, frame], stack[instruction.right, frame])
     }
-    try setIndex(object, key, stack[instruction.right, frame], title: frame.title(instruction))
+    try setIndex(
+      stack[instruction.target, frame], stack[instruction.left, frame], stack[instruction.right, frame],
+      title: frame.title(instruction))
   }
 }

@@ -33,9 +33,9 @@ enum LuaExecutionCost {
   static let pairBytes = 64
 
   /// Returns the cost of looking up a key in a table.
-  static func lookup(_ key: LuaValue) -> Int { node + 8 * key.length }
+  static func lookup(_ key: BorrowedLuaValue) -> Int { node + 8 * key.length }
   /// Returns the cost of setting the value at a key.
-  static func store(_ key: LuaValue) -> Int { entry + 8 * key.length }
+  static func store(_ key: BorrowedLuaValue) -> Int { entry + 8 * key.length }
 }
 
 /// A single run of a script, from its first statement to its result.
@@ -91,7 +91,7 @@ package final class LuaRun {
   /// An empty buffer, whose memory the next new string reuses.
   var spareText = ByteBuffer()
   /// The positions at which names were last found in a table. A right guess saves the search, and changes no charge.
-  var guesses = [Int](repeating: 0, count: guessCount)
+  let guesses = UnsafeMutableBufferPointer<Int>.allocate(capacity: guessCount)
   static let guessCount = 64
   /// The position of the pair that `next` returned last, as a guess for its next call.
   var pairGuess = 0
@@ -129,9 +129,13 @@ package final class LuaRun {
     unitsLeft = units
     random = seed
     self.host = host
+    guesses.initialize(repeating: 0)
   }
 
-  deinit { takeObjectsApart() }
+  deinit {
+    takeObjectsApart()
+    guesses.deallocate()
+  }
 
   private func takeObjectsApart() {
     // All objects are still held here. Releasing one therefore never frees a long chain of others
@@ -169,9 +173,11 @@ package final class LuaRun {
   package func define(_ name: Bytes, as value: consuming LuaValue) { globals.append((name, value)) }
 
   /// Returns one of the values that only this run can access, or nil if there is none of this name.
-  @inline(__always) func global(_ name: LuaValue) -> LuaValue {
+  @inline(__always) func global(_ name: BorrowedLuaValue) -> LuaValue {
     guard case .string(let name) = name else { return .nil }
-    for place in globals.indices where globals[place].name.isSame(as: name) { return globals[place].value }
+    for place in globals.indices where globals[place].name.withText(name.equals) {
+      return globals[place].value
+    }
     return .nil
   }
 

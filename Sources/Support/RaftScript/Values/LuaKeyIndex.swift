@@ -43,15 +43,15 @@ struct LuaKeyIndex {
   // MARK: - Hashes
 
   /// Returns a hash that is equal for values that are the same.
-  @inline(__always) static func hash(of key: LuaValue) -> UInt32 {
+  @inline(__always) static func hash(of key: BorrowedLuaValue) -> UInt32 {
     let word: UInt64
     switch key {
-    case .string(let bytes): return bytes.withUnsafeBytes(LookupHash.of)
+    case .string(let text): return LookupHash.of(text.memory)
     // Adding 0 turns -0 into 0.
     case .number(let number): word = (number + 0).bitPattern
-    case .table(let table): word = UInt64(UInt(bitPattern: ObjectIdentifier(table)))
-    case .function(let function): word = UInt64(UInt(bitPattern: ObjectIdentifier(function)))
-    case .boolean, .nil, .null, .cell: word = 0
+    case .table(let table): word = UInt64(UInt(bitPattern: table.toOpaque()))
+    case .function(let function): word = UInt64(UInt(bitPattern: function.toOpaque()))
+    case .boolean, .nil, .null: word = 0
     }
     return withUnsafeBytes(of: word, LookupHash.of)
   }

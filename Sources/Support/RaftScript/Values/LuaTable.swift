@@ -50,22 +50,30 @@ package final class LuaTable: @unchecked Sendable {
 
   /// The value at a key, or nil if there is none.
   package subscript(key: LuaValue) -> LuaValue {
-    get {
-      if case .number(let number) = key, let place = arrayPlace(number) { return array[place] }
-      guard let place = place(of: key) else { return .nil }
-      return entries[place].value
-    }
-    set {
-      guard case .number(let number) = key else { return set(newValue, behind: key) }
-      if let place = arrayPlace(number) {
-        array[place] = newValue
-        if place == array.count - 1 { dropTrailingNils() }
-      } else if number == Double(array.count + 1) {
-        if newValue.isNil { return set(.nil, behind: key) }
-        append(newValue)
-      } else {
-        set(newValue, behind: key)
-      }
+    get { key.lend { position(of: $0) }.map { value(at: $0) } ?? .nil }
+    set { set(newValue, for: key) }
+  }
+
+  /// Returns the value at a key, which is valid until the table changes.
+  func borrow(_ key: BorrowedLuaValue) -> BorrowedLuaValue {
+    position(of: key).map { borrowValue(at: $0) } ?? .nil
+  }
+
+  /// Returns the position of a key among all pairs. Its value may be nil.
+  @inline(__always) func position(of key: BorrowedLuaValue) -> Int? {
+    if case .number(let number) = key, let place = arrayPlace(number) { return place }
+    return place(of: key).map { array.count &+ $0 }
+  }
+
+  @inline(__always) func set(_ value: consuming LuaValue, for key: LuaValue) {
+    guard case .number(let number) = key else { return set(value, behind: key) }
+    if let place = arrayPlace(number) {
+      array[place] = value
+      if place == array.count - 1 { dropTrailingNils() }
+    } else if number == Double(array.count + 1), !value.isNil {
+      append(value)
+    } else {
+      set(value, behind: key)
     }
   }
 
@@ -96,7 +104,7 @@ package final class LuaTable: @unchecked Sendable {
   private func takeFollowing() {
     while removedCount < entries.count {
       let next = LuaValue.number(Double(array.count + 1))
-      guard let place = place(of: next), !entries[place].value.isNil else { return }
+      guard let place = place(of: next.borrowed), !entries[place].value.isNil else { return }
       array.append(entries[place].value)
       set(.nil, behind: next)
     }
@@ -118,19 +126,19 @@ package final class LuaTable: @unchecked Sendable {
   // MARK: - Other pairs
 
   /// Returns the position of a key among the other pairs.
-  func place(of key: LuaValue) -> Int? {
+  func place(of key: BorrowedLuaValue) -> Int? {
     guard entries.count <= Self.searchedCount else { return place(of: key, hash: LuaKeyIndex.hash(of: key)) }
-    for place in entries.indices where entries[place].key.isSame(as: key) { return place }
+    for place in entries.indices where holds(key, at: place) { return place }
     return nil
   }
 
-  @inline(__always) private func place(of key: LuaValue, hash: UInt32) -> Int? {
-    places.place(of: hash) { entries[$0].key.isSame(as: key) }
+  @inline(__always) private func place(of key: BorrowedLuaValue, hash: UInt32) -> Int? {
+    places.place(of: hash) { holds(key, at: $0) }
   }
 
   private func set(_ value: consuming LuaValue, behind key: LuaValue) {
-    let hash = entries.count > Self.searchedCount ? LuaKeyIndex.hash(of: key) : nil
-    if let place = hash.map({ place(of: key, hash: $0) }) ?? place(of: key) {
+    let hash = entries.count > Self.searchedCount ? key.lend(LuaKeyIndex.hash) : nil
+    if let place = key.lend({ key in hash.map { place(of: key, hash: $0) } ?? place(of: key) }) {
       removedCount += (value.isNil ? 1 : 0) - (entries[place].value.isNil ? 1 : 0)
       entries[place].value = value
       return
@@ -156,7 +164,7 @@ package final class LuaTable: @unchecked Sendable {
   private func index() {
     for place in entries.indices {
       if entries[place].key.length > 256 { rehashedBytes += entries[place].key.length }
-      places.add(place, for: LuaKeyIndex.hash(of: entries[place].key))
+      places.add(place, for: LuaKeyIndex.hash(of: entries[place].key.borrowed))
     }
   }
 
@@ -168,34 +176,42 @@ package final class LuaTable: @unchecked Sendable {
     return array[place]
   }
 
-  /// Returns the value at a position among the other pairs, or nil if that position doesn't hold the name.
-  @inline(__always) func value(at place: Int, named name: LuaValue) -> LuaValue {
-    holds(name, at: place) ? entries[place].value : .nil
+  /// Returns the value at a name, and remembers its position among the other pairs as the next guess.
+  @inline(__always) func value(named name: BorrowedLuaValue, guess: inout Int) -> LuaValue {
+    find(name, guess: &guess) ? entries[guess].value : .nil
   }
 
-  @inline(__always) private func holds(_ name: LuaValue, at place: Int) -> Bool {
-    guard place < entries.count, case .string(let bytes) = name else { return false }
-    return entries[place].key.isString(bytes)
+  @inline(__always) private func find(_ key: BorrowedLuaValue, guess: inout Int) -> Bool {
+    if holds(key, at: guess) { return true }
+    guard let place = place(of: key) else { return false }
+    guess = place
+    return true
   }
 
-  /// Replaces a value in the array, or appends one. Returns false if storing it would involve more than that.
-  @inline(__always) func storeItem(_ value: LuaValue, at key: Double) -> Bool {
-    guard isPlain, !value.isNil else { return false }
+  @inline(__always) private func holds(_ key: BorrowedLuaValue, at place: Int) -> Bool {
+    place < entries.count && entries[place].key.borrowed.isSame(as: key)
+  }
+
+  /// Replaces a value in the array with one that isn't nil, or appends that. Returns false if storing it would involve more than that.
+  @inline(__always) func storeItem(_ value: @autoclosure () -> LuaValue, at key: Double) -> Bool {
+    guard isPlain else { return false }
     if let place = arrayPlace(key) {
       guard !array[place].isNil else { return false }
-      array[place] = value
+      array[place] = value()
     } else {
       guard key == Double(array.count + 1), metatable == nil, !hasNames else { return false }
-      extendArray(with: value)
+      extendArray(with: value())
     }
     return true
   }
 
-  /// Replaces the value at a position among the other pairs. Returns false if that position doesn't hold the name, or
-  /// if storing the value would involve more.
-  @inline(__always) func replaceValue(at place: Int, named name: LuaValue, with value: LuaValue) -> Bool {
-    guard isPlain, holds(name, at: place), !entries[place].value.isNil, !value.isNil else { return false }
-    entries[place].value = value
+  /// Replaces the value at a name with one that isn't nil. Returns false if storing it would involve more than that.
+  @inline(__always)
+  func replaceValue(named name: BorrowedLuaValue, guess: inout Int, with value: @autoclosure () -> LuaValue)
+    -> Bool
+  {
+    guard isPlain, find(name, guess: &guess), !entries[guess].value.isNil else { return false }
+    entries[guess].value = value()
     return true
   }
 
@@ -208,14 +224,13 @@ package final class LuaTable: @unchecked Sendable {
   /// - Parameter guess: A position among the other pairs that may hold `key`. It becomes that of the result.
   /// - Returns: The position of the pair, which is ``placeCount`` after the last one, and the number of positions passed to
   ///   find it. Nil if the key does not exist.
-  @inline(__always) func next(after key: LuaValue, guess: inout Int) -> (place: Int, passed: Int)? {
+  @inline(__always) func next(after key: BorrowedLuaValue, guess: inout Int) -> (place: Int, passed: Int)? {
     let start: Int
     if key.isNil {
       start = 0
     } else if case .number(let number) = key, let place = arrayPlace(number) {
       start = place + 1
-    } else if let place = guess < entries.count && entries[guess].key.isSame(as: key) ? guess : place(of: key)
-    {
+    } else if let place = holds(key, at: guess) ? guess : place(of: key) {
       start = array.count + place + 1
     } else if case .number(let number) = key, number > Double(array.count) {
       // A loop has removed the last value of the array while it was at that value.
@@ -240,6 +255,14 @@ package final class LuaTable: @unchecked Sendable {
 
   @inline(__always) func value(at place: Int) -> LuaValue {
     place < array.count ? array[place] : entries[place &- array.count].value
+  }
+
+  @inline(__always) func borrowKey(at place: Int) -> BorrowedLuaValue {
+    place < array.count ? .number(Double(place &+ 1)) : entries[place &- array.count].key.borrowed
+  }
+
+  @inline(__always) func borrowValue(at place: Int) -> BorrowedLuaValue {
+    place < array.count ? array[place].borrowed : entries[place &- array.count].value.borrowed
   }
 
   /// The number of pairs.

@@ -23,18 +23,30 @@ struct LuaText: RandomAccessCollection {
     return start.load(fromByteOffset: place, as: UInt8.self)
   }
 
-  func equals(_ other: LuaText) -> Bool { count == other.count && order(other) == 0 }
+  /// It calls nothing, because Swift would retain the owners of both texts for any call.
+  @inline(__always) func equals(_ other: LuaText) -> Bool {
+    guard count == other.count else { return false }
+    func differ<Word: FixedWidthInteger & BitwiseCopyable>(_: Word.Type, at place: Int) -> Bool {
+      start.loadUnaligned(fromByteOffset: place, as: Word.self)
+        != other.start.loadUnaligned(fromByteOffset: place, as: Word.self)
+    }
+    var place = start == other.start ? count : 0
+    while place &+ 8 <= count {
+      if differ(UInt64.self, at: place) { return false }
+      place &+= 8
+    }
+    while place < count {
+      if differ(UInt8.self, at: place) { return false }
+      place &+= 1
+    }
+    return true
+  }
 
   func equals(_ word: StaticString) -> Bool { equals(LuaText(word)) }
 
   func precedes(_ other: LuaText) -> Bool {
-    let order = order(other)
+    let order = memcmp(start, other.start, Swift.min(count, other.count))
     return order == 0 ? count < other.count : order < 0
-  }
-
-  /// Compares the bytes that both have.
-  @inline(__always) private func order(_ other: LuaText) -> Int32 {
-    start == other.start ? 0 : compareMemory(start, other.start, Swift.min(count, other.count))
   }
 
   func part(_ range: Range<Int>) -> LuaText {
@@ -53,12 +65,6 @@ struct LuaText: RandomAccessCollection {
   var array: Bytes { isEmpty ? [] : Bytes(memory.assumingMemoryBound(to: UInt8.self)) }
 }
 
-/// `memcmp`, declared to change nothing. Otherwise, each comparison would retain the arrays that lend their memory.
-@_effects(readonly)
-private func compareMemory(_ left: UnsafeRawPointer, _ right: UnsafeRawPointer, _ count: Int) -> Int32 {
-  memcmp(left, right, count)
-}
-
 extension Bytes {
   @inline(__always) func withText<Value>(_ body: (LuaText) -> Value) -> Value {
     withUnsafeBytes { body(LuaText($0)) }
@@ -73,10 +79,6 @@ extension Bytes {
 
   /// Returns a copy of some of the bytes.
   func copy(of range: Range<Int>) -> Bytes { withText { $0.part(range).array } }
-
-  @inline(__always) func isSame(as other: Bytes) -> Bool {
-    count == other.count && withText { own in other.withText { own.equals($0) } }
-  }
 }
 
 extension ByteBuffer {

@@ -66,11 +66,6 @@ package enum LuaValue: @unchecked Sendable {
   /// The value in a cell.
   var cellValue: LuaValue { if case .cell(let cell) = self { cell.value } else { self } }
 
-  /// Whether the value is this string.
-  @inline(__always) func isString(_ text: Bytes) -> Bool {
-    if case .string(let bytes) = self { bytes.isSame(as: text) } else { false }
-  }
-
   /// The cost of converting the value to text.
   var textUnits: Int {
     switch self {
@@ -99,18 +94,7 @@ package enum LuaValue: @unchecked Sendable {
   }
 
   /// Whether both values are the same, ignoring metatables.
-  func isSame(as other: LuaValue) -> Bool {
-    switch self {
-    case .nil: other.isNil
-    case .null: if case .null = other { true } else { false }
-    case .boolean(let one): if case .boolean(let two) = other { one == two } else { false }
-    case .number(let one): if case .number(let two) = other { one == two } else { false }
-    case .string(let one): other.isString(one)
-    case .table(let one): if case .table(let two) = other { one === two } else { false }
-    case .function(let one): if case .function(let two) = other { one === two } else { false }
-    case .cell: false
-    }
-  }
+  func isSame(as other: LuaValue) -> Bool { lend { one in other.lend { one.isSame(as: $0) } } }
 }
 
 /// A variable that several functions share.
