@@ -101,7 +101,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
   let schemas: PeerCommandSchemas?
-  let sites: SiteAdministration
   let snapshots: SnapshotExporter
   let tenants: TenantWorkExchange
   let timeouts: TimeoutTuner
@@ -115,6 +114,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   var isJoining: Bool { cluster.isJoining }
   var isStopped: Bool { shutdown.isStopped }
   var dataSize: ReplicaDataUsage { space.dataSize }
+  var sites: SiteAdministration { SiteAdministration(context, members: members, forks: forks, disk: disk) }
   var fenced: FencedNodeRecovery {
     FencedNodeRecovery(context, forks: forks, disk: disk, directory: driverFactory.directory)
   }
@@ -152,9 +152,8 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     archivableLog = ReplicaLogArchiveSource(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
     clock = ClusterClockCorrector(context, machine: machine)
-    diskTasks = DiskTaskRunner(disk)
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
-    duplicates = DuplicateNodeDetector(context)
+    (diskTasks, duplicates) = (DiskTaskRunner(disk), DuplicateNodeDetector(context))
     forks = ForkShell(context) { [notable = observers.notable] in notable.send($0) }
     frameHook = PeerFrameLinks(context: context).makeHook(for: Machine.self)
     longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
@@ -168,7 +167,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
     schemas = PeerCommandSchemas(
       for: Machine.self, options, directory: opened.folder, disk: disk, notices: observers.checks)
-    sites = SiteAdministration(context, members: members, forks: forks, disk: disk)
     let held = ExportedSnapshotRegistry(disk, loop: loop, notices: observers.checks)
     snapshots = SnapshotExporter(context, shutdown: shutdown, held: held)
     tenants = TenantWorkExchange(context, measurements: measurements, machine: machine)

@@ -5,7 +5,7 @@ import RaftTransport
 /// The changes of whole sites that an operator or a program asks for.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
-final class SiteAdministration: @unchecked Sendable {
+struct SiteAdministration: @unchecked Sendable {
   typealias Handler = (Result<Void, MembershipError>) -> Void
 
   private let context: HostComponentContext
