@@ -155,6 +155,10 @@ def test_a_team_sees_nothing_of_others(raftnode: Path) -> None:
         assert "~public" in seen("shop") and "~public" not in seen("shop-app")
         assert "shop-" not in fetch(node, "/activity", "narrow")[1]
         assert all(word in seen("root") for word in ("blog-key", "shop-key", "blog-client"))
+        roles = {user["name"]: user["role"] for user in data(node, "/users")["users"]}
+        assert [roles[name] for name in ("root", "default", "shop", "narrow")] == ["admin", "write", "owner", "read"]
+        root.insist("ACL", "SETUSER", "blog", "-acl|list")
+        assert fetch(node, "/users", "blog")[0] == 403
         for path in ("/health", "/charts", "/metrics"):
             assert fetch(node, path, "shop")[0] == 403, path
 

@@ -23,8 +23,9 @@ struct ConsoleScope {
     let permissions = viewer.userPermissions
     guard viewer.seesFigures else { return false }
     if permissions.allows(command) { return true }
-    // An admin may have taken the others away from an owner.
-    guard permissions.ownedNamespace == nil else { return command == "acl|list" }
+    guard permissions.ownedNamespace == nil else {
+      return CommandTable.commands(named: command)?.contains(where: permissions.managesNamespace) == true
+    }
     return namespaces != nil && viewer.isProven && readsAllKeys
   }
 
