@@ -47,7 +47,9 @@ package struct HTTPRequest: Sendable {
   }
 
   private static let methods = HTTPMethod.allCases.map { (name: Bytes($0.rawValue.utf8), method: $0) }
-  private static let names = Field.allCases.map { (name: Bytes($0.rawValue.utf8), field: $0) }
+  private static let fieldsByLength = (0..<32).map { length in
+    Field.allCases.map { (name: Bytes($0.rawValue.utf8), field: $0) }.filter { $0.name.count == length }
+  }
 
   private let bytes: Bytes
   private var fields: [(field: Field, value: Range<Int>)] = []
@@ -100,8 +102,8 @@ package struct HTTPRequest: Sendable {
 
   /// Returns the elements of a list, in lower case.
   package func elements(of field: Field) -> [String] {
-    self[field]?.split(separator: UInt8(ascii: ",")).map(\.trimmedBlanks.loweredText).filter { !$0.isEmpty }
-      ?? []
+    guard let list = self[field] else { return [] }
+    return list.split(separator: UInt8(ascii: ",")).map(\.trimmedBlanks.loweredText).filter { !$0.isEmpty }
   }
 
   /// Returns the decoded value of a parameter of the query; nil if there is none.
@@ -164,29 +166,36 @@ package struct HTTPRequest: Sendable {
     HTTPRequestError(.badRequest, "a request must begin with METHOD /PATH HTTP/1.1")
   }
 
-  private mutating func read(field range: Range<Int>) throws(HTTPRequestError) {
-    let line = bytes[range]
-    let name = line.prefix(while: \.isTokenCharacter)
-    guard !name.isEmpty, line.dropFirst(name.count).first == UInt8(ascii: ":") else {
+  private mutating func read(field line: Range<Int>) throws(HTTPRequestError) {
+    // It works with positions, because counting the references of slices would take most of the time.
+    var colon = line.lowerBound
+    while bytes[colon].isTokenCharacter { colon += 1 }
+    guard colon > line.lowerBound, bytes[colon] == UInt8(ascii: ":") else {
       throw HTTPRequestError(.badRequest, "a header line is malformed: it must be NAME: VALUE")
     }
-    // No other character of a token differs from a small letter or a hyphen only in that bit.
-    let known = Self.names.first {
-      $0.name.count == name.count && $0.name.elementsEqual(name) { $0 == $1 | 0x20 }
-    }
-    guard let field = known?.field else { return }
+    guard let field = field(named: line.lowerBound..<colon) else { return }
     guard field.isList || !fields.contains(where: { $0.field == field }) else {
       throw HTTPRequestError(.badRequest, "the request has two \(field.rawValue) headers")
     }
     guard fields.count < 64 else { throw HTTPRequestError(.headTooLarge, "a header is repeated too often") }
-    fields.append((field, line.dropFirst(name.count + 1).trimmedBlanks.indices))
+    fields.append((field, bytes[colon + 1..<line.upperBound].trimmedBlanks.indices))
+  }
+
+  private func field(named name: Range<Int>) -> Field? {
+    guard name.count < Self.fieldsByLength.count else { return nil }
+    // No other character of a token differs from a small letter or a hyphen only in that bit.
+    return Self.fieldsByLength[name.count].first { known in
+      known.name.indices.allSatisfy { known.name[$0] == bytes[name.lowerBound + $0] | 0x20 }
+    }?.field
   }
 
   private func checkHost() throws(HTTPRequestError) {
     guard isVersion10 || self[.host] != nil else {
       throw HTTPRequestError(.badRequest, "a request of HTTP/1.1 must have a Host header")
     }
-    guard host.allSatisfy(\.isHostCharacter), self[.host]?.allSatisfy(\.isHostCharacter) != false else {
+    guard host.allSatisfy(\.isHostCharacter),
+      authority == nil || (self[.host] ?? []).allSatisfy(\.isHostCharacter)
+    else {
       throw HTTPRequestError(.badRequest, "the host must be a name or an address, with an optional port")
     }
   }

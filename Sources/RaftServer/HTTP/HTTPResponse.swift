@@ -2,6 +2,8 @@ import RaftCore
 import RaftJSON
 import RaftText
 
+import struct RaftSystem.ByteArrayBuilder
+
 /// The status codes that a node returns.
 package enum HTTPStatus: Int, Sendable {
   case ok = 200
@@ -126,35 +128,45 @@ package struct HTTPResponse {
 
   /// Returns the bytes to send.
   package func encoded(withoutBody isHead: Bool, isLast: Bool, date: HTTPDate) -> Bytes {
-    var bytes = Bytes()
-    bytes.reserveCapacity(400 + (isHead ? 0 : body.count))
-    func add(_ text: String) { bytes.append(contentsOf: text.utf8) }
-    func add(_ start: String, _ value: String) {
-      add(start)
-      add(value)
+    let textBytes = type.utf8.count + policy.utf8.count + furtherFields.utf8.count
+    return Bytes(upTo: Self.fixedBytesMax + textBytes + (isHead ? 0 : body.count)) { head in
+      head.append(text: "HTTP/1.1 ")
+      head.append(decimal: UInt64(status.rawValue))
+      head.append(" ", status.phrase)
+      if !type.isEmpty { head.append("\r\nContent-Type: ", type) }
+      switch framing {
+      case .length where status == .noContent || status == .notModified, .untilClosed: break
+      case .length:
+        head.append(text: "\r\nContent-Length: ")
+        head.append(decimal: UInt64(body.count))
+      case .chunks: head.append(text: "\r\nTransfer-Encoding: chunked")
+      }
+      if let version {
+        head.append(text: "\r\nETag: \"")
+        head.append(decimal: version)
+        head.append(text: "\"")
+      }
+      head.append("\r\nDate: ", date.text)
+      head.append(text: "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff")
+      head.append("\r\nCross-Origin-Resource-Policy: same-origin\r\nContent-Security-Policy: ", policy)
+      if status == .unauthorized {
+        head.append(text: "\r\nWWW-Authenticate: Basic realm=\"raftnode\", charset=\"UTF-8\"")
+      }
+      head.append(isLast ? "\r\nConnection: close\r\n" : "\r\nConnection: keep-alive\r\n", furtherFields)
+      head.append(text: "\r\n")
+      if !isHead { head.append(body) }
     }
-    add("HTTP/1.1 ", String(status.rawValue))
-    add(" ", status.phrase)
-    if !type.isEmpty { add("\r\nContent-Type: ", type) }
-    switch framing {
-    case .length where status == .noContent || status == .notModified, .untilClosed: break
-    case .length: add("\r\nContent-Length: ", String(body.count))
-    case .chunks: add("\r\nTransfer-Encoding: chunked")
-    }
-    if let version {
-      add("\r\nETag: \"", String(version))
-      add("\"")
-    }
-    add("\r\nDate: ", date.text)
-    add(
-      "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nCross-Origin-Resource-Policy: same-origin\r\n"
-    )
-    add("Content-Security-Policy: ", policy)
-    if status == .unauthorized { add("\r\nWWW-Authenticate: Basic realm=\"raftnode\", charset=\"UTF-8\"") }
-    add(isLast ? "\r\nConnection: close\r\n" : "\r\nConnection: keep-alive\r\n", furtherFields)
-    add("\r\n")
-    if !isHead { bytes += body }
-    return bytes
+  }
+
+  /// A bound on the size of a head without its type, its policy and its further fields.
+  private static let fixedBytesMax = 448
+}
+
+extension ByteArrayBuilder {
+  fileprivate mutating func append(_ start: StaticString, _ value: String) {
+    append(text: start)
+    var value = value
+    value.withUTF8 { append(raw: UnsafeRawBufferPointer($0)) }
   }
 }
 

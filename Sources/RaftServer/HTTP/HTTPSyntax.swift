@@ -12,7 +12,9 @@ extension UInt8 {
       || self > 0x20 && self != 0x3A && "!#$%&'*+.^_`|~".utf8.contains(self)
   }
 
-  var isHostCharacter: Bool { isAlphanumeric || ".:-[]_~%!$&'()*+,;=".utf8.contains(self) }
+  var isHostCharacter: Bool {
+    isAlphanumeric || self == 0x2E || self == 0x3A || "-[]_~%!$&'()*+,;=".utf8.contains(self)
+  }
 
   /// Whether it is a control other than a tab.
   var isForbiddenInField: Bool { self < 0x20 && self != 0x09 || self == 0x7F }
