@@ -56,8 +56,8 @@ ROWS = {
     "erase-versions": ("raftnode erase-versions k -n kept --yes", "erased 2 versions"),
     # No command has crashed, and only a member can say so.
     "crash skip": ("raftnode crash skip 7 --yes || test $? != 75", "no member waits"),
-    "crash retry": ("raftnode crash retry 7 || test $? = 75", "revision 7"),
-    "crash dismiss": ("raftnode crash dismiss 7 || test $? = 75", "revision 7"),
+    "crash retry": ("raftnode crash retry 7 || test $? = 64", "revision 7"),
+    "crash dismiss": ("raftnode crash dismiss 7 || test $? = 64", "revision 7"),
     "clock correct": ("raftnode clock correct", "agrees"),
     "backup schedule": ("mkdir place; raftnode backup schedule file://$PWD/place --log-lag 1s", "backing up"),
     "backup now": ("raftnode backup now", "is complete"),
