@@ -417,6 +417,7 @@ final class RESPRequestDispatcher {
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)
     case "client":
+      if let reply = RedisClientSubcommands.replyWithoutFacts(to: request, of: id, &session) { return reply }
       let facts = facts()
       return RedisClientSubcommands(own: description(facts), facts: facts).reply(to: request, &session)
     case "monitor": return subscriptions.monitor()

@@ -8,7 +8,9 @@ struct RedisClientSubcommands {
 
   private var id: UInt64 { own.id }
 
-  func reply(to request: Words, _ session: inout RESPSession) -> Reply {
+  /// Answers a subcommand that needs only the session, or returns nil. Clients send these whenever they connect, and collecting the
+  /// facts would take several times as long as they do.
+  static func replyWithoutFacts(to request: Words, of id: UInt64, _ session: inout RESPSession) -> Reply? {
     switch (request[1].lowered, request.count) {
     case ("id", 2): return .integer(Int64(id))
     case ("getname", 2): return session.name.isEmpty ? .null : .bulk(session.name)
@@ -17,12 +19,19 @@ struct RedisClientSubcommands {
       session.name = request[2]
       return .ok
     case ("setinfo", 4): return session.setInfo(request)
-    case ("info", 2): return listed([own.line])
-    case ("list", _): return list(request)
     case ("no-evict", 3), ("no-touch", 3):
       return ["on", "off"].contains(request[2].lowered) ? .ok : .error("ERR syntax error")
-    case ("kill", 3...): return kill(request, &session)
     case ("getredir", 2): return .integer(session.tracking.redirectNumber)
+    default: return nil
+    }
+  }
+
+  /// Answers any other subcommand.
+  func reply(to request: Words, _ session: inout RESPSession) -> Reply {
+    switch (request[1].lowered, request.count) {
+    case ("info", 2): return listed([own.line])
+    case ("list", _): return list(request)
+    case ("kill", 3...): return kill(request, &session)
     case ("tracking", 3...):
       do throws(CommandError) { try session.tracking.change(by: request, checkTarget: checkTarget) } catch {
         return .error(error.text)
