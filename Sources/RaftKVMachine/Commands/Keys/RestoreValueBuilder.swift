@@ -67,11 +67,8 @@ struct RestoreValueBuilder {
     throws(CommandError)
     -> Bool
   {
-    guard var tree = record.take() else { return false }
-    defer { record = tree }
-    guard tree.changesByPages(by: store.rules) else { return false }
-    try value.borrow { value throws(CommandError) in try appender.add(key, value, to: &tree, &store) }
-    return true
+    let isAdded = try record?.append(value, at: key, with: &appender, &store)
+    return isAdded == true
   }
 
   /// A long item ends the batch, because it would be in memory twice.
@@ -188,5 +185,16 @@ struct RestoreValueBuilder {
       try history.restoreCounts(added: added, repeated: repeated, &store)
     default: throw RedisDump.badFormat
     }
+  }
+}
+
+extension StoredCollection {
+  /// Adds an entry to the end of the tree, if that takes whole pages. As a method, it spares the builder a copy of its record.
+  fileprivate mutating func append(
+    _ value: Bytes, at key: BorrowedBytes, with appender: inout TreeAppender, _ store: inout Keyspace
+  ) throws(CommandError) -> Bool {
+    guard changesByPages(by: store.rules) else { return false }
+    try value.borrow { value throws(CommandError) in try appender.add(key, value, to: &self, &store) }
+    return true
   }
 }
