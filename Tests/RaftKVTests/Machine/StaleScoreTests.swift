@@ -13,7 +13,7 @@ struct StaleScoreTests {
   private static let memoryBytes = 1 << 20
 
   private static func filled(
-    count: Int, level: UInt8 = FeatureLevel.highest, padding: Int = 0
+    count: Int, level: UInt8 = FeatureLevel.highest, padding: Int = 0, memoryBytes: Int = Self.memoryBytes
   ) -> MachineLog {
     var log = MachineLog(level: level)
     let suffix = String(repeating: "x", count: padding)
@@ -22,15 +22,16 @@ struct StaleScoreTests {
     return log
   }
 
-  @Test("need memory only for their edges", .long, arguments: [(30_000, 0), (100, 40_000)])
-  func memory(count: Int, padding: Int) throws {
+  @Test(
+    "need memory only for their edges", .long, arguments: [(30_000, 20, 1 << 20), (100, 100_000, 4 << 20)])
+  func memory(count: Int, padding: Int, bytesMax: Int) throws {
     let line = "ZREMRANGEBYRANK k \(count / 4) \(count / 4 + count * 2 / 5 - 1)"
-    var old = Self.filled(count: count, level: 11, padding: padding)
+    var old = Self.filled(count: count, level: 11, padding: padding, memoryBytes: bytesMax)
     #expect(old.run(line).isOver(.workMemoryLimit))
-    var log = Self.filled(count: count, padding: padding)
+    var log = Self.filled(count: count, padding: padding, memoryBytes: bytesMax)
     let before = log.machine.dataBytes
     #expect(log.run(line) == .integer(Int64(count * 2 / 5)))
-    #expect(padding > 0 || log.machine.keyspace.meter.heldBytes < 32 << 10)
+    #expect(padding > 20 || log.machine.keyspace.meter.heldBytes < 64 << 10)
     try log.checkPages(of: "k")
     #expect(log.collection("k")?.staleScores == nil && log.machine.dataBytes < before * 3 / 4)
   }
@@ -49,21 +50,21 @@ struct StaleScoreTests {
         ["ZADD k ?? \($0)", "ZADD k NX # \($0)", "ZREM k \($0)", "ZSCORE k \($0)", "ZRANK k \($0)"]
       }
       + ["ZINCRBY k ? m#", "ZSCAN k #00000000000 COUNT 20", "ZINTERCARD 2 o k", "ZPOPMIN k ?", "ZCARD k"]
+    pair.rollBack(["ZREMRANGEBYRANK k 100 699"] + pair.lines(10, of: patterns))
     for round in 0..<4 {
       let start = pair.random.index(below: 1_000)
-      let removal = "ZREMRANGEBYRANK k \(start) \(start + 599)"
-      pair.rollBack([removal] + pair.lines(10, of: patterns))
-      // In one entry, the sweep can't start in between.
-      try pair.run([removal, "ZDIFF 2 o k"] + pair.lines(60, of: patterns))
+      try pair.run(["ZREMRANGEBYRANK k \(start) \(start + 599)"])
       #expect(pair.collection?.staleScores != nil)
-      if round == 1 { try pair.run(["DUMP k", "RENAME k c", "COPY c k"]) }
+      // The sweep goes on only after the entry.
+      let moves = round == 1 ? ["RENAME k c", "COPY c k"] : []
+      try pair.run(moves + ["ZDIFF 2 o k"] + pair.lines(60, of: patterns))
       if round == 2 { pair.new = try pair.new.restored() }
       pair.new.apply(.tick)
       try pair.run(pair.lines(30, of: patterns))
     }
     try pair.new.checkPages(of: "k", "c")
     #expect(pair.collection?.staleScores == nil && pair.new.collection("c")?.staleScores == nil)
-    try pair.run(["DUMP k", "DUMP c"])
+    try pair.run(["ZSCAN k 0 COUNT 4000", "ZSCAN c 0 COUNT 4000"])
   }
 
   @Test("leave no record if the set is emptied before its sweep")

@@ -68,13 +68,11 @@ struct PackedStringListReplyTests {
       "RPUSH l " + items.joined(separator: " "),
       "ZADD z " + items.map { "1.5 \($0)" }.joined(separator: " "),
     ])
-    for read in ["HGETALL h", "LRANGE l 0 -1", "ZUNION 1 z WITHSCORES", "HSCAN h 0 COUNT 4000", "KEYS *"].map(
-      words)
-    {
-      let both = machine.replies([
-        .ofConnection(read, in: NumberedDatabases.first),
-        KeyValueCall(namespace: NumberedDatabases.first, arguments: read),
-      ])
+    let reads = ["HGETALL h", "LRANGE l 0 -1", "ZUNION 1 z WITHSCORES", "HSCAN h 0 COUNT 4000", "KEYS *"]
+    for read in reads.map(words) {
+      let both =
+        machine.replies([.ofConnection(read, in: NumberedDatabases.first)])
+        + machine.replies([KeyValueCall(namespace: NumberedDatabases.first, arguments: read)])
       var (writer, sent) = (RESPWriter(), Bytes())
       (writer.version, writer.chunkBytes) = (version, 1_000)
       writer.write(both[0])
