@@ -12,7 +12,7 @@ from harness.cluster import Cluster, Node
 
 VERSION = importlib.metadata.version("redis")
 ARCHIVE = Path(__file__).resolve().parents[2] / f".build/redis-{VERSION}.tar.gz"
-# The tests of FPHA wait for a version of Redis that nodes don't report, and two others for one that doesn't exist.
+# Two tests wait for a version of Redis that doesn't exist.
 WITHOUT_SKIPS = """
 def pytest_collection_modifyitems(items):
     for item in items:
