@@ -38,7 +38,8 @@ package enum SubcommandHelp {
       }
       guard help.accepts(argumentCount: call.count) else { throw .arity(help.name) }
       guard call.rules.hasOwnHelp else { return .array(LegacyHelp.lines.map { .status($0) }) }
-      try store.meter.charge(WorkMeter.lookupUnits * call.info.subcommands.count)
+      let count = call.info.subcommands.count { call.rules.knows(commandOf: $0.level) }
+      try store.meter.charge(WorkMeter.lookupUnits * count)
       return reply(for: call.info, by: call.rules)
     }
   }

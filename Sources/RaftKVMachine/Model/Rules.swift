@@ -216,7 +216,7 @@ struct Rules: Hashable, Sendable {
   var exchangesDocuments: Bool { logLevel >= 12 }
   /// Whether commands have the options and replies of Redis 8.8 and Valkey 9.1, and scripts see that version. Reads follow the log
   /// in this, as in ``exchangesDumps``.
-  var followsRedis88: Bool { logLevel >= FeatureLevel.ofRedis88 }
+  var followsRedis88: Bool { logLevel >= 12 }
   /// Whether a large removal from a sorted set leaves ``StaleScores``. Before, it needed memory for each member.
   var leavesStaleScores: Bool { level >= 12 }
   /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.

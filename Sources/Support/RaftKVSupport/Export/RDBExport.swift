@@ -74,14 +74,10 @@ package struct RDBExport {
         expiringHashes += 1
         omit(RDBKey(key, in: UInt64(database)), "only the expiry times of its fields are missing")
       }
-      let needsWholeStream = try RDBValueEncoder.needsWholeStream(
-        value, in: namespace, scan: Self.scan(of: records))
-      if needsWholeStream, !hasWholeStreams {
+      let isNewer = try RDBValueEncoder.needsWholeStream(value, in: namespace, scan: Self.scan(of: records))
+      if isNewer, !hasWholeStreams {
         reducedStreams += 1
-        omit(
-          RDBKey(key, in: UInt64(database)),
-          RDBStreamValueWriter.omission
-        )
+        omit(RDBKey(key, in: UInt64(database)), RDBStreamValueWriter.omission)
       }
       if database != selected { writer.select(database: database) }
       selected = database
@@ -90,13 +86,11 @@ package struct RDBExport {
       let isDocument = try hasDocuments && RDBValueEncoder.isDocument(value, &work)
       writer.begin(
         isDocument ? .module : kind, key: key, expiry: value.expiry.map(offset.date),
-        isWholeStream: needsWholeStream && hasWholeStreams)
+        isWholeStream: isNewer && hasWholeStreams)
       documents += isDocument ? 1 : 0
       guard !isDocument else { return writer.write(document: value.payload) }
       try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
-      if writer.hasDisputedLength, disputedStream == nil {
-        disputedStream = RDBKey(key, in: UInt64(database))
-      }
+      if writer.hasDisputedLength { disputedStream = disputedStream ?? RDBKey(key, in: UInt64(database)) }
     }
     // Redis logs a note whose name starts with a percent sign.
     if omissions > 0 { writer.write(note: "%left-out", "\(omissionText); raftnode export names them") }
@@ -112,6 +106,7 @@ package struct RDBExport {
       (named, "\(TextFormatting.count(named, "named namespace")) (\(names)\(named > 3 ? ", ..." : ""))"),
       (filters, TextFormatting.count(filters, "Bloom filter")),
       (expiringHashes, "the expiries of fields in \(TextFormatting.count(expiringHashes, "hash", "hashes"))"),
+      (reducedStreams, "the effects of IDMP or XNACK in \(TextFormatting.count(reducedStreams, "stream"))"),
       (
         functions.omissions,
         "\(TextFormatting.count(functions.omissions, "library", "libraries")) of namespaces"
