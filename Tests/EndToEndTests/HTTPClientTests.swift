@@ -119,7 +119,9 @@ extension EndToEnd {
         #expect(!text.contains("# HELP"))
         let page = try get("/", of: node)
         #expect(page.head.contains("default-src 'none'") && page.head.contains("script-src 'sha256-"))
-        #expect(!page.body.contains("src=") && !page.body.contains("http"))
+        // The name of SVG's namespace is no address that a browser loads.
+        let content = page.body.replacing("http://www.w3.org/2000/svg", with: "")
+        #expect(!content.contains("src=") && !content.contains("http"))
         // Any page in a browser can send this to any port.
         let attack = try node.connect()
         try attack.send("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\nSET a 1\r\n")
