@@ -84,8 +84,13 @@ extension RedisCase.Comparison {
       return min(first, second) >= 0 && abs(first - second) <= tolerance
     case .type: return one.first == other.first
     case .butID:
-      let pattern = #/\$2\r\nid\r\n:[0-9]+\r\n|\$7\r\nversion\r\n\$[0-9]\r\n7\.[0-9.]+\r\n/#
-      return text.replacing(pattern, with: "id") == otherText.replacing(pattern, with: "id")
+      let pattern = #/\$2\r\nid\r\n:[0-9]+\r\n|\$7\r\nversion\r\n\$[0-9]\r\n[78]\.[0-9.]+\r\n/#
+      // A node lists the module whose commands are built in, and Redis 7.4 has none.
+      let modules = #/\*1\r\n[*%][0-9]\r\n\$4\r\nname\r\n\$6\r\nReJSON\r\n[\s\S]*?args\r\n\*0\r\n/#
+      func masked(_ text: String) -> String {
+        text.replacing(pattern, with: "id").replacing(modules, with: "*0\r\n")
+      }
+      return masked(text) == masked(otherText)
     case .shape: return text.replacing(#/[0-9]+/#, with: "0") == otherText.replacing(#/[0-9]+/#, with: "0")
     case .fields:
       func fields(_ text: String) -> String {
