@@ -40,7 +40,7 @@ package enum TemporaryFileCleanup {
   package static var isInterrupted: Bool { received.load(ordering: .sequentiallyConsistent) != 0 }
 
   /// Leaves the signals to a node, which must stop gracefully. Call this first.
-  static func leaveSignalsAlone() { handlesSignals.store(false, ordering: .relaxed) }
+  package static func leaveSignalsAlone() { handlesSignals.store(false, ordering: .relaxed) }
 
   /// Announces a file or a directory of this process.
   static func add(_ path: String) { withPaths { $0.append(path) } }

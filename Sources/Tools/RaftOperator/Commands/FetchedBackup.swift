@@ -8,7 +8,7 @@ import RaftSystem
 /// A snapshot file for a command to read. It is a local file, or else a copy of a backup or of standard input.
 package struct FetchedBackup {
   /// The path of the file.
-  let file: String
+  package let file: String
   private let isFetched: Bool
 
   /// Downloads a backup, if `source` is the address of one.
@@ -121,7 +121,7 @@ package struct FetchedBackup {
 
 extension BackupName {
   /// The start of the backup, in the format of logs.
-  var time: String { Timestamp(seconds: Int(seconds)).text }
+  package var time: String { Timestamp(seconds: Int(seconds)).text }
 }
 
 extension NodeError {

@@ -24,7 +24,7 @@ struct OfflineDataCheckCommand: OperatorCommand {
 }
 
 extension StoppedNodeDirectoryError {
-  var status: ExitStatus {
+  package var status: ExitStatus {
     switch self {
     case .noVolume: .usage
     case .inUse, .failed: .storeFailed

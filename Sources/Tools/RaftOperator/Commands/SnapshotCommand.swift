@@ -8,10 +8,12 @@ import RaftSystem
 import RaftTransport
 
 /// Saves the data of a cluster to a file, and starts a new cluster from one.
-struct SnapshotCommand: ParsableCommand {
-  static let configuration = CommandConfiguration(
+package struct SnapshotCommand: ParsableCommand {
+  package static let configuration = CommandConfiguration(
     commandName: "snapshot", abstract: "Save all data to a file, or start a new cluster from one.",
     subcommands: [Save.self, Inspect.self, Restore.self])
+
+  package init() {}
 
   struct Inspect: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Verify and describe a snapshot file.")
@@ -110,7 +112,7 @@ struct SnapshotCommand: ParsableCommand {
   }
 
   /// Checks a directory that was just restored.
-  static func verified(volume: String) throws -> VolumeReport {
+  package static func verified(volume: String) throws -> VolumeReport {
     let report = try VolumeReport.looking(at: volume)
     guard report.isSound else {
       throw StoppedNodeDirectoryError.failed(
@@ -122,7 +124,7 @@ struct SnapshotCommand: ParsableCommand {
 
   /// Verifies a snapshot file, and returns its head. Correct checksums don't prove who made the file, so this
   /// also checks that a node can start from the contents.
-  static func verified(_ file: String) throws(StoppedNodeDirectoryError) -> SnapshotFile.Head {
+  package static func verified(_ file: String) throws(StoppedNodeDirectoryError) -> SnapshotFile.Head {
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     let head = try SnapshotFile.verify(file) { line.tell("reading \(file): \($0) of \($1) bytes") }

@@ -5,13 +5,13 @@ import RaftText
 
 /// The clusters that have backups in a destination. Every call blocks.
 package struct BackedUpClusterCatalog {
-  let destination: BackupLocation
+  package let destination: BackupLocation
   /// In the order in which they began their backups.
   package let clusters: [BackedUpCluster]
   private let failovers: [FailoverMarker]
   private let store: any BackupStore
 
-  init(_ destination: BackupLocation) throws(BackupError) {
+  package init(_ destination: BackupLocation) throws(BackupError) {
     try self.init(destination, in: destination.open())
   }
 
@@ -44,13 +44,13 @@ package struct BackedUpClusterCatalog {
   }
 
   /// Returns whether a restore or a recovery has made a cluster.
-  func isSuccessor(_ cluster: BackedUpCluster) throws(BackupError) -> Bool {
+  package func isSuccessor(_ cluster: BackedUpCluster) throws(BackupError) -> Bool {
     let term = try BackupPosition(of: cluster.lastBackup.description, in: store).term
     return ClusterID(cluster.id)?.isSuccessor(in: term) ?? false
   }
 
   /// Returns whether a cluster has stored a backup or a write after a time, in seconds since 1970.
-  func isActive(_ cluster: BackedUpCluster, after seconds: UInt64) throws(BackupError) -> Bool {
+  package func isActive(_ cluster: BackedUpCluster, after seconds: UInt64) throws(BackupError) -> Bool {
     guard cluster.lastBackup.seconds <= seconds else { return true }
     return try lastChanges(of: cluster).map { $0.time / 1_000 > seconds } ?? true
   }
@@ -74,12 +74,12 @@ package struct BackedUpClusterCatalog {
 
 extension BackedUpClusterCatalog {
   /// Returns the other histories that have gone on since a failover, beside a cluster that has too.
-  func rivals(of cluster: BackedUpCluster) throws(BackupError) -> [BackedUpCluster] {
+  package func rivals(of cluster: BackedUpCluster) throws(BackupError) -> [BackedUpCluster] {
     try hasEnded(cluster) ? [] : survivors(among: clusters.filter(cluster.isRelated))
   }
 
   /// Returns the histories that have gone on side by side, and how to choose one; nil if there are none.
-  func dispute() throws(BackupError) -> String? {
+  package func dispute() throws(BackupError) -> String? {
     let survivors = try survivors(among: clusters)
     var lines = ""
     for cluster in survivors where survivors.contains(where: cluster.isRelated) {

@@ -147,7 +147,7 @@ package struct PointInTimeRestoreSource {
   }
 
   /// Gives the errors of a place their exit status.
-  static func reading<Value>(_ place: String, _ body: () throws -> Value) throws -> Value {
+  package static func reading<Value>(_ place: String, _ body: () throws -> Value) throws -> Value {
     do { return try body() } catch let error as BackupError { throw NodeError(error, at: place) }
   }
 
@@ -176,7 +176,7 @@ package struct PointInTimeRestoreSource {
   }
 
   /// Lends the snapshot for a restore, with the splits that the destination records.
-  func withSnapshotToRestore<Value>(_ body: (SavedSnapshot) throws -> Value) throws -> Value {
+  package func withSnapshotToRestore<Value>(_ body: (SavedSnapshot) throws -> Value) throws -> Value {
     let splits = try recordedSplits()
     for split in splits {
       let names = TextFormatting.list(split.labels.map { Bytes($0.utf8).quotedName })

@@ -3,7 +3,7 @@ import RaftSystem
 import RaftText
 
 /// A moment as people type it. Without a zone, a time is in that of this machine. Without a day, it is the last such time.
-struct TimeArgument {
+package struct TimeArgument {
   static let examples =
     "14:03, 'yesterday 14:03:20', '2026-01-31 14:03 UTC', 2026-01-31T14:03:00+01:00, '10m ago' or now"
 
@@ -16,15 +16,15 @@ struct TimeArgument {
   ]
 
   /// The milliseconds since 1970.
-  private(set) var milliseconds: UInt64 = 0
+  package private(set) var milliseconds: UInt64 = 0
   /// The name of this machine's zone, if the text has none and that makes a difference.
   private(set) var assumedZone: String?
   /// The text in lower case, if it is the name of a backup, or the start of one.
-  private(set) var backupName: String?
+  package private(set) var backupName: String?
   /// Whether the text counts back from now, so that no clock has shown it.
   private(set) var isAge = false
 
-  init(_ text: String, of option: String, now: UInt64 = Timestamp.now.sinceEpoch) throws(UsageError) {
+  package init(_ text: String, of option: String, now: UInt64 = Timestamp.now.sinceEpoch) throws(UsageError) {
     do throws(UsageError) {
       guard let time = try read(ArgumentParsing.word(text)[...], now: Int(now)), time >= 0 else {
         throw UsageError("write a time such as \(Self.examples)")

@@ -131,7 +131,7 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
     }
   }
 
-  var status: ExitStatus {
+  package var status: ExitStatus {
     switch self {
     case .nobody(let errors): errors.contains { $0.status == .refused } ? .refused : .unavailable
     case .unreachable, .unreadable, .placeUnreachable: .unavailable
