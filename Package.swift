@@ -240,7 +240,7 @@ let package = Package(
     ),
     library(
       "Sources/Tools/RaftProvisioning",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVClient RaftKVMachine RaftKVSupport RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVClient RaftKVMachine RaftKVSupport RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
     ),
 
     library(
@@ -253,7 +253,7 @@ let package = Package(
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftReplica"),
     library(
       "Testing/RaftNodeSimulation",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftOperator RaftSimulation RaftTesting"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftOperator RaftProvisioning RaftSimulation RaftTesting"
     ),
     program(
       "Testing/raftsim",

@@ -4,6 +4,7 @@ import RaftKV
 import RaftKVMachine
 import RaftOperator
 import RaftProcess
+import RaftProvisioning
 import RaftServer
 import RaftStore
 import RaftTransport

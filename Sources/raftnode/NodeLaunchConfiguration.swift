@@ -3,6 +3,7 @@ import RaftCore
 import RaftKV
 import RaftOperator
 import RaftProcess
+import RaftProvisioning
 import RaftServer
 import RaftStore
 import RaftSystem

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftOperator
+import RaftProvisioning
 import RaftServer
 import Testing
 

@@ -1,5 +1,6 @@
 import RaftOperator
 import RaftProcess
+import RaftProvisioning
 import RaftServer
 import RaftStore
 import RaftSystem

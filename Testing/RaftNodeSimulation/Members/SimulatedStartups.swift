@@ -1,6 +1,6 @@
 import RaftCore
 import RaftKV
-import RaftOperator
+import RaftProvisioning
 import RaftServer
 import RaftSimulation
 

@@ -1,5 +1,6 @@
 import RaftBackup
 import RaftCore
+import RaftOperator
 import RaftProcess
 import RaftServer
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftBackup
 import RaftCore
 import RaftKVClient
+import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftStore
