@@ -50,6 +50,7 @@ enum CommandExamples {
     user password app
     user remove app
     namespaces list
+    namespaces create shop --maxmemory 256MiB
     namespaces show shop
     namespaces remove shop
     namespaces reopen shop

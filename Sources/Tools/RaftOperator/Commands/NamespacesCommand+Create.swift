@@ -15,9 +15,6 @@ extension NamespacesCommand {
       discussion: """
         The owner sees the namespace as a Redis server of its own. It can change its password, add users, and choose the \
         eviction policy, but it can't raise the limit. Without --password-file, the password is random, and is printed only once.
-
-        Example:
-          raftnode namespaces create shop --maxmemory 256MiB
         """)
 
     @OptionGroup var node: NodeConnectionOptions

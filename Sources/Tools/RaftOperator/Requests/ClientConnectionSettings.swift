@@ -47,7 +47,9 @@ struct ClientConnectionSettings: Sendable {
 
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
-    try wait { try await $0.command(bytes: [Bytes(name.utf8)] + arguments) }
+    try wait { store in
+      try await waiting { try await store.command(bytes: [Bytes(name.utf8)] + arguments) }
+    }
   }
 
   /// Blocks until some work with a store has ended.
@@ -67,8 +69,7 @@ struct ClientConnectionSettings: Sendable {
       done.signal()
     }
     Task.detached(priority: .medium) { [patient] in
-      let work = { (store: KeyValueStore) in try await patient.waiting { try await body(store) } }
-      finish(await Result(awaiting: { try await patient.use(work) }))
+      finish(await Result(awaiting: { try await patient.use(body) }))
     }
     done.wait()
     return try outcome.withLock { $0 }.get()
