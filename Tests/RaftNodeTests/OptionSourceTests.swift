@@ -129,6 +129,13 @@ struct OptionSourceTests {
       try startup(["--ip=h:1"], variables).warnings.first?.hasSuffix("did you mean RAFTNODE_KEY?") == true)
   }
 
+  @Test("a number in JSON may have an exponent")
+  func exponents() throws {
+    let file = try ConfigurationFile(
+      #"{"timeout": 1.5E+00, "max-clients": 1e+06, "volume": "1e3"}"#, named: "file")
+    #expect(file.entries.map(\.value) == ["1.5", "1000000", "1e3"])
+  }
+
   @Test(
     "the flat forms of common formats mean the same, however they are saved",
     arguments: [

@@ -135,7 +135,12 @@ struct ConfigurationFile {
     }
     func words(_ range: Range<Int>) -> String {
       let value = JSONSlice(document.text, at: range)
-      return value.kind == .null ? "" : value.string ?? String(decoding: value.text, as: UTF8.self)
+      let text = value.kind == .null ? "" : value.string ?? String(decoding: value.text, as: UTF8.self)
+      // Programs write 1000000 as 1e+06.
+      guard value.kind == .number, text.contains(where: \.isLetter), let number = Double(text) else {
+        return text
+      }
+      return Int(exactly: number)?.description ?? number.description
     }
     return document.members.map { Entry(name: words($0.name), value: words($0.value), place: path) }
   }
