@@ -164,12 +164,13 @@ let package = Package(
 
     // The system, from the bottom up.
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
-    library("Sources/RaftStore", "RaftCore RaftSystem RaftCRocksDB"),
-    library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL HeapModule"),
+    library("Sources/RaftStore", "RaftCore RaftSystem RaftChecksum RaftCRocksDB"),
+    library("Sources/RaftTransport", "RaftCore RaftSystem RaftChecksum RaftCOpenSSL HeapModule"),
     library("Sources/RaftStateMachine", "RaftCore RaftStore RaftSystem"),
     library(
       "Sources/RaftReplica",
-      "RaftCore RaftStore RaftTransport RaftStateMachine RaftSystem RaftDigest RaftJSON RaftText DequeModule"),
+      "RaftCore RaftStore RaftTransport RaftStateMachine RaftSystem RaftChecksum RaftDigest RaftJSON RaftText DequeModule"
+    ),
     library(
       "Sources/RaftServer",
       "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftBackup RaftDigest RaftJSON RaftText",
@@ -209,7 +210,8 @@ let package = Package(
       name: "RaftCOpenSSL", path: "Sources/Support/RaftCOpenSSL", pkgConfig: "openssl",
       providers: [.apt(["libssl-dev"]), .brew(["openssl@3"])]),
     .systemLibrary(name: "RaftCZlib", path: "Sources/Support/RaftCZlib", providers: [.apt(["zlib1g-dev"])]),
-    library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
+    library("Sources/Support/RaftSystem", "RaftCSystem"),
+    library("Sources/Support/RaftChecksum", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftText", "RaftCore"),
     library("Sources/Support/RaftJSON", "RaftCore RaftText"),
@@ -217,7 +219,7 @@ let package = Package(
     library("Sources/Support/RaftDigest", "RaftCore RaftText RaftCOpenSSL"),
     library(
       "Sources/Support/RaftBackup",
-      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftCOpenSSL"),
+      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftChecksum RaftCOpenSSL"),
     library(
       "Sources/Support/RaftKVSupport",
       "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL"
@@ -253,7 +255,7 @@ let package = Package(
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftReplica"),
     library(
       "Testing/RaftNodeSimulation",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftOperator RaftProvisioning RaftSimulation RaftTesting"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftChecksum RaftBackup RaftOperator RaftProvisioning RaftSimulation RaftTesting"
     ),
     program(
       "Testing/raftsim",
@@ -292,7 +294,7 @@ let package = Package(
 
     .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
-    tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
+    tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftChecksum RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
     tests("RaftReplicaTests", "RaftCore RaftStore RaftTransport RaftReplica RaftJSON RaftTestCluster"),
     tests(

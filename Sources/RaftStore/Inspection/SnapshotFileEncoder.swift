@@ -1,3 +1,4 @@
+import RaftChecksum
 import RaftCore
 import RaftSystem
 

@@ -1,5 +1,3 @@
-import RaftCore
-
 /// Fills a new array whose maximum size is known. Unlike appending to an array, no step has to check whether
 /// the memory is shared or must grow. Keys and records are built this way, several times for each write.
 @usableFromInline package struct ByteArrayBuilder: ~Copyable {
@@ -29,7 +27,7 @@ import RaftCore
     count += 1
   }
 
-  @inlinable package mutating func append(_ bytes: Bytes) { bytes.withUnsafeBytes { append(raw: $0) } }
+  @inlinable package mutating func append(_ bytes: [UInt8]) { bytes.withUnsafeBytes { append(raw: $0) } }
 
   @inlinable package mutating func append(_ bytes: ArraySlice<UInt8>) {
     bytes.withUnsafeBytes { append(raw: $0) }

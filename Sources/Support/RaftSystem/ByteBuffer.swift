@@ -1,18 +1,16 @@
-import RaftCore
-
 /// Bytes that grow at their end. It keeps spare bytes there, so a whole line or record is added with one check for
 /// room, where an array would need one for each part.
 @usableFromInline package struct ByteBuffer: Sendable {
   /// The bounds on the number of spare bytes that it adds at once.
   private static var spareBytes: (min: Int, max: Int) { (96, 16 << 10) }
 
-  @usableFromInline var storage: Bytes = []
+  @usableFromInline var storage: [UInt8] = []
   @usableFromInline var filled = 0
 
   package init() {}
 
   /// Creates a buffer with room for some bytes. Nothing reads spare bytes, so they aren't cleared.
-  package init(capacity: Int) { storage = Bytes(unsafeUninitializedCapacity: capacity) { $1 = capacity } }
+  package init(capacity: Int) { storage = [UInt8](unsafeUninitializedCapacity: capacity) { $1 = capacity } }
 
   @inlinable package var count: Int { filled }
   @inlinable package var isEmpty: Bool { filled == 0 }
@@ -37,17 +35,17 @@ import RaftCore
   }
 
   /// Removes and returns all bytes. The buffer keeps no memory, because most clients are idle most of the time.
-  package mutating func take() -> Bytes {
+  package mutating func take() -> [UInt8] {
     if filled < storage.count { storage.removeLast(storage.count - filled) }
     filled = 0
     return exchange(&storage, with: [])
   }
 
   /// Removes and returns the last bytes.
-  package mutating func takeLast(_ count: Int) -> Bytes {
+  package mutating func takeLast(_ count: Int) -> [UInt8] {
     precondition(count >= 0 && count <= filled, "the buffer has so many bytes")
     defer { filled -= count }
-    return withMemory { Bytes($0.suffix(count)) }
+    return withMemory { [UInt8]($0.suffix(count)) }
   }
 
   /// Removes all bytes. It keeps its memory for the next ones, unless that is large.

@@ -1,4 +1,5 @@
 import RaftBackup
+import RaftChecksum
 import RaftCore
 import RaftSystem
 
