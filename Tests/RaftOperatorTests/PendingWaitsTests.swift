@@ -8,9 +8,9 @@ struct PendingWaitsTests {
     var waits = PendingWaits()
     _ = waits.begin("the cluster", since: 0)
     var told: [String] = []
-    for now in stride(from: 0, to: 10_000, by: 100) {
-      let step = waits.begin("a node", since: now)
-      if let subject = waits.takeNotice(at: now) { told.append("\(now) \(subject)") }
+    for time in stride(from: 0, to: 10_000, by: 100) {
+      let step = waits.begin("a node", since: time)
+      if let subject = waits.takeNotice(at: time) { told.append("\(time) \(subject)") }
       waits.end(step)
     }
     #expect(told == ["1500 the cluster"])
@@ -19,9 +19,9 @@ struct PendingWaitsTests {
   @Test("a command that makes progress stays silent")
   func progress() {
     var waits = PendingWaits()
-    for now in stride(from: 0, to: 10_000, by: 1_000) {
-      let request = waits.begin("a node", since: now)
-      let notice = waits.takeNotice(at: now + 1_000)
+    for time in stride(from: 0, to: 10_000, by: 1_000) {
+      let request = waits.begin("a node", since: time)
+      let notice = waits.takeNotice(at: time + 1_000)
       #expect(notice == nil)
       waits.end(request)
     }
