@@ -42,9 +42,11 @@ package struct PendingWaits: Sendable {
     return waits[0].diagnosis.take().map { (wait.number, $0) }
   }
 
-  /// Returns the subject to mention now. Each is mentioned only once.
+  /// Returns the subject to mention now. Each is mentioned only once, and an empty one never.
   package mutating func takeNotice(at now: Int) -> String? {
-    guard let wait = waits.first, now - wait.since >= Self.noticeDelay else { return nil }
+    guard let wait = waits.first, now - wait.since >= Self.noticeDelay, !wait.subject.isEmpty else {
+      return nil
+    }
     return told.insert(wait.subject).inserted ? wait.subject : nil
   }
 }

@@ -45,6 +45,12 @@ struct ClientConnectionSettings: Sendable {
     return try await request()
   }
 
+  /// Says so if the cluster has no leader, for a command whose request may rightly take forever.
+  func mentionMissingLeader() {
+    let wait = NodeRequestClient.beginWait(for: addresses, expectsAnswer: false)
+    DispatchQueue.global().asyncAfter(deadline: .now() + 5) { WaitNotice.end(wait) }
+  }
+
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
     try wait { store in

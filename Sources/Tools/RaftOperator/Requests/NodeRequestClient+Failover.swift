@@ -61,8 +61,8 @@ extension NodeRequestClient {
   }
 
   /// Begins a ``WaitNotice`` for a request. A node without a leader holds requests back, which looks like a frozen node.
-  static func beginWait(for addresses: [String]) -> Int? {
-    WaitNotice.begin("an answer from \(addresses.joined(separator: " or "))") {
+  static func beginWait(for addresses: [String], expectsAnswer: Bool = true) -> Int? {
+    WaitNotice.begin(!expectsAnswer ? "" : "an answer from \(addresses.joined(separator: " or "))") {
       for address in addresses {
         guard let view = try? NodeStatus(askOnce(.status, at: address, seconds: 1), of: address) else {
           continue

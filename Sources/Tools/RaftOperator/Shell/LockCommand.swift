@@ -87,6 +87,7 @@ struct LockCommand: OperatorCommand {
       let outcome = await Result(awaiting: {
         try await access.use { store in
           store.warnOfOutages()
+          access.mentionMissingLeader()
           // Cron would send a mail for this line.
           if wait != 0, isatty(STDERR_FILENO) == 1,
             let holder = try? await LockHolderAndWaiters(of: name, in: store).holder

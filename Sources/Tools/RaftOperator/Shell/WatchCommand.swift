@@ -46,6 +46,7 @@ struct WatchCommand: OperatorCommand {
     let follow: @Sendable () async throws -> Void = { [prefix, current, from, isJSON = node.json] in
       try await access.use { store in
         store.warnOfOutages()
+        access.mentionMissingLeader()
         var follower = KeyPrefixWatcher(of: prefix, in: store) { change in
           guard let change else { return try await runs?.endGroup() ?? () }
           if change.kind == .missed {
