@@ -166,13 +166,13 @@ let package = Package(
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
     library("Sources/RaftStore", "RaftCore RaftSystem RaftChecksum RaftCRocksDB"),
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftChecksum RaftCOpenSSL HeapModule"),
-    library("Sources/RaftStateMachine", "RaftCore RaftStore RaftSystem"),
+    library("Sources/Library/RaftStateMachine", "RaftCore RaftStore RaftSystem"),
     library(
-      "Sources/RaftReplica",
+      "Sources/Library/RaftReplica",
       "RaftCore RaftStore RaftTransport RaftStateMachine RaftSystem RaftChecksum RaftDigest RaftJSON RaftText DequeModule"
     ),
     library(
-      "Sources/RaftServer",
+      "Sources/Library/RaftServer",
       "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftBackup RaftDigest RaftJSON RaftText",
       embedding: [
         "page.html", "page.css", "basics.js", "text.js", "charts.js", "cluster.js", "teams.js", "api.js",
@@ -181,14 +181,14 @@ let package = Package(
         "Page/" + $0
       }),
     library(
-      "Sources/RaftKVMachine",
+      "Sources/KeyValue/RaftKVMachine",
       "RaftCore RaftStore RaftStateMachine RaftSystem RaftScript RaftJSON RaftText RaftRDB RaftDigest DequeModule"
     ),
     library(
-      "Sources/RaftKVClient",
+      "Sources/KeyValue/RaftKVClient",
       "RaftCore RaftTransport RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText DequeModule"),
     library(
-      "Sources/RaftKV",
+      "Sources/KeyValue/RaftKV",
       "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftKVClient RaftKVSupport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
       embedding: ["HTTP/openapi.yaml"]),
     program(
@@ -198,7 +198,7 @@ let package = Package(
 
     // For Swift servers. It is apart from the rest, so that the executable doesn't link these packages.
     library(
-      "Sources/RaftService",
+      "Sources/Library/RaftService",
       "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle Tracing"),
 
     // The modules that support it.
@@ -212,16 +212,16 @@ let package = Package(
     .systemLibrary(name: "RaftCZlib", path: "Sources/Support/RaftCZlib", providers: [.apt(["zlib1g-dev"])]),
     library("Sources/Support/RaftSystem", "RaftCSystem"),
     library("Sources/Support/RaftChecksum", "RaftCore RaftCSystem"),
-    library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
+    library("Sources/KeyValue/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftText", "RaftCore"),
     library("Sources/Support/RaftJSON", "RaftCore RaftText"),
-    library("Sources/Support/RaftRDB", "RaftCore RaftText RaftJSON"),
+    library("Sources/KeyValue/RaftRDB", "RaftCore RaftText RaftJSON"),
     library("Sources/Support/RaftDigest", "RaftCore RaftText RaftCOpenSSL"),
     library(
-      "Sources/Support/RaftBackup",
+      "Sources/Library/RaftBackup",
       "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftChecksum RaftCOpenSSL"),
     library(
-      "Sources/Support/RaftKVSupport",
+      "Sources/KeyValue/RaftKVSupport",
       "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL"
     ),
     library("Sources/Support/RaftLogging", "RaftCore RaftReplica Logging"),

@@ -49,7 +49,7 @@ def documents():
 
 def page_of(path):
     """The location of a document on the site."""
-    article = re.fullmatch(r"(?:Sources|Testing)/(\w+)/\w+\.docc/(\w+)\.md", path)
+    article = re.fullmatch(r"(?:Sources|Testing)/(?:\w+/)?(\w+)/\w+\.docc/(\w+)\.md", path)
     if article:
         module, name = (part.lower() for part in article.groups())
         return f"documentation/{module}/" + ("" if name == module else f"{name}/")

@@ -11,10 +11,14 @@ from .modules import search_options
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
+def folders_of(module: str) -> list[pathlib.Path]:
+    """The directory of a module of this package, or none for a module of another."""
+    return [*ROOT.glob(f"[A-Z]*/{module}"), *ROOT.glob(f"Sources/*/{module}")]
+
+
 def reexports(module: str) -> set[str]:
     """The Swift modules of this package that a program gets by importing this one."""
-    folders = [*ROOT.glob(f"[A-Z]*/{module}"), *ROOT.glob(f"Sources/*/{module}")]
-    text = "\n".join(path.read_text() for folder in folders for path in folder.rglob("*.swift"))
+    text = "\n".join(path.read_text() for folder in folders_of(module) for path in folder.rglob("*.swift"))
     return set(re.findall(r"^@_exported import (Raft\w+)$", text, re.MULTILINE))
 
 
@@ -43,7 +47,7 @@ def write(libraries: list[str], site: str) -> None:
             extract = ["swift-symbolgraph-extract", "-module-name", library, "-emit-extension-block-symbols"]
             extract += [f"-experimental-allowed-reexported-modules={modules}", "-output-dir", str(graphs)]
             subprocess.run([*extract, *search_options()], check=True)
-            (catalog,) = ROOT.glob(f"[A-Z]*/{library}/{library}.docc")
+            (catalog,) = (directory / f"{library}.docc" for directory in folders_of(library))
             convert = ["convert", str(catalog), "--additional-symbol-graph-dir", str(graphs)]
             convert += ["--enable-experimental-external-link-support", "--output-path", f"{graphs}.doccarchive"]
             convert += [word for archive in archives for word in ("--dependency", archive)]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness.releases import COMMITS, PREVIOUS, ROOT
 
-USER_PAGES = ("README.md", "Docs/operating/*.md", "Docs/reference/*.md", "[ST]*/*/*.docc/*.md")
+USER_PAGES = ("README.md", "Docs/operating/*.md", "Docs/reference/*.md", "[ST]*/**/*.docc/*.md")
 
 
 @dataclass(frozen=True)

@@ -49,8 +49,8 @@ struct DirectoryOrderTests {
   static func words(in code: String) -> Set<String> { Set(wordList(in: code)) }
 
   private static func folder(of file: SourceTree.File) -> String? {
-    let parts = file.path.split(separator: "/")
-    return parts.count > 3 ? String(parts[2]) : nil
+    let parts = file.namesFromModule
+    return parts.count > 2 ? String(parts[1]) : nil
   }
 
   /// Returns the uses of a folder by one that isn't above it. It goes by names: those of types, and those of members
@@ -124,9 +124,9 @@ struct DirectoryOrderTests {
   @Test(
     "the types that every request passes through grow by new types, not by extensions elsewhere",
     arguments: [
-      ("Keyspace", "Sources/RaftKVMachine/Keyspace/Keyspace"),
-      ("CommandInterpreter", "Sources/RaftKVMachine/Commands/CommandInterpreter.swift"),
-      ("RESPConnection", "Sources/RaftKV/Redis/RESPConnection.swift"),
+      ("Keyspace", "Sources/KeyValue/RaftKVMachine/Keyspace/Keyspace"),
+      ("CommandInterpreter", "Sources/KeyValue/RaftKVMachine/Commands/CommandInterpreter.swift"),
+      ("RESPConnection", "Sources/KeyValue/RaftKV/Redis/RESPConnection.swift"),
     ])
   func extensions(_ type: String, _ home: String) {
     for file in Self.ordered where file.code.has("extension \(type) {") {

@@ -147,10 +147,10 @@ struct DocumentTests {
 
   @Test(
     "the code of the libraries' articles stands in an example",
-    arguments: ["RaftServer", "RaftStore", "RaftKV"])
+    arguments: ["Library/RaftServer", "RaftStore", "KeyValue/RaftKV"])
   func articles(_ module: String) throws {
     let examples = SourceTree.all.filter { $0.path.hasPrefix("Examples/") }
-    let blocks = try SourceTree.paths(below: "Sources/\(module)/\(module).docc", suffix: ".md").flatMap {
+    let blocks = try SourceTree.paths(below: "Sources/\(module)", suffix: ".md").flatMap {
       try SourceTree.text($0).components(separatedBy: "```swift\n").dropFirst()
     }
     #expect(!blocks.isEmpty)

@@ -4,8 +4,9 @@ import Testing
 struct LevelTests {
   /// The code that applies entries, says which level an entry needs, or opens files.
   private static let allowed = [
-    "RaftKVMachine/", "RaftStateMachine/", "RaftStore/", "RaftReplica/Machine/", "Support/RaftScript/",
-    "RaftServer/Backups/SavedSnapshot.swift",
+    "KeyValue/RaftKVMachine/", "Library/RaftStateMachine/", "RaftStore/", "Library/RaftReplica/Machine/",
+    "KeyValue/RaftScript/",
+    "Library/RaftServer/Backups/SavedSnapshot.swift",
   ].map { "Sources/" + $0 }
 
   /// The named levels, from declarations such as `static var ofChains: UInt8 { 6 }`.

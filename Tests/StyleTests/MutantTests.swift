@@ -7,7 +7,8 @@ struct MutantTests {
     "the text that a bug replaces occurs exactly once in its file",
     arguments: [
       ("mutants.txt", "Sources/RaftCore"), ("replica.txt", "Sources"),
-      ("machine.txt", "Sources/RaftKVMachine"), ("nodes.txt", "Sources"), ("overload.txt", "Sources"),
+      ("machine.txt", "Sources/KeyValue/RaftKVMachine"), ("nodes.txt", "Sources"),
+      ("overload.txt", "Sources"),
       ("sites.txt", "Sources"), ("service.txt", "Sources"),
     ])
   func texts(_ list: String, _ folder: String) throws {

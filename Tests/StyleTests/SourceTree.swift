@@ -27,8 +27,11 @@ enum SourceTree {
 
     var testDescription: String { path }
     /// The file's target, such as `RaftCore`.
-    var module: String {
-      String(path.split(separator: "/").dropFirst().first { $0 != "Support" && $0 != "Tools" } ?? "")
+    var module: String { String(namesFromModule.first ?? "") }
+    /// The parts of the path, without the directories that group modules.
+    var namesFromModule: [Substring] {
+      let groups: [Substring] = ["Library", "KeyValue", "Support", "Tools"]
+      return Array(path.split(separator: "/").dropFirst().drop(while: groups.contains))
     }
   }
 

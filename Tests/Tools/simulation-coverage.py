@@ -11,7 +11,10 @@ from fuzz.coverage import ROOT, list_unreached, read_lines, report
 
 WORK = ROOT / ".build/simulation-coverage"
 PROGRAM = WORK / "debug/raftsim"
-MODULES = [ROOT / "Sources" / name for name in ("RaftStateMachine", "RaftReplica", "RaftServer", "RaftTransport")]
+MODULES = [
+    ROOT / "Sources" / name
+    for name in ("Library/RaftStateMachine", "Library/RaftReplica", "Library/RaftServer", "RaftTransport")
+]
 PROFILES = ["rough", "disk", "membership", "memory", "mixed"]
 
 

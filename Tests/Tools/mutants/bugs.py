@@ -8,7 +8,7 @@ from typing import NamedTuple
 FOLDER = Path(__file__).resolve().parent
 ROOT = FOLDER.parents[2]
 # The directory at which the paths of a list start, if it isn't Sources.
-BASES = {"mutants.txt": "Sources/RaftCore", "machine.txt": "Sources/RaftKVMachine"}
+BASES = {"mutants.txt": "Sources/RaftCore", "machine.txt": "Sources/KeyValue/RaftKVMachine"}
 
 
 class Bug(NamedTuple):

@@ -15,7 +15,7 @@ from .bugs import ROOT, Bug, simulated_bugs
 
 WORK = ROOT / ".build" / "simulated-mutants"
 COLLECTIONS = ROOT / ".build" / "checkouts" / "swift-collections"
-FOLDERS = [ROOT / "Sources", ROOT / "Sources/Support", ROOT / "Testing", COLLECTIONS / "Sources"]
+FOLDERS = [ROOT / "Sources", *sorted(ROOT.glob("Sources/*")), ROOT / "Testing", COLLECTIONS / "Sources"]
 SWIFTC = ["swiftc", "-O", "-wmo", "-swift-version", "6", "-suppress-warnings", f"-I{WORK}"] + [
     f"-I{path.parent}" for path in sorted(ROOT.glob("Sources/Support/*/module.modulemap"))
 ]
