@@ -162,7 +162,7 @@ let package = Package(
     // Each target names all modules that it may import, which `ModuleTests` checks. It also names those whose
     // types it gets through others, because SwiftPM only rebuilds a target when a named module changes.
 
-    // The system, from the bottom up.
+    // The library, from the bottom up.
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
     library("Sources/RaftStore", "RaftCore RaftSystem RaftChecksum RaftCRocksDB"),
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftChecksum RaftCOpenSSL HeapModule"),
@@ -172,6 +172,9 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftStateMachine RaftSystem RaftChecksum RaftDigest RaftJSON RaftText DequeModule"
     ),
     library(
+      "Sources/Library/RaftBackup",
+      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftChecksum RaftCOpenSSL"),
+    library(
       "Sources/Library/RaftServer",
       "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftBackup RaftDigest RaftJSON RaftText",
       embedding: [
@@ -180,9 +183,21 @@ let package = Package(
       ].map {
         "Page/" + $0
       }),
+    // For Swift servers. It is apart from the rest, so that the executable doesn't link these packages.
+    library(
+      "Sources/Library/RaftService",
+      "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle Tracing"),
+
+    // The key-value store, and its launcher.
+    library("Sources/KeyValue/RaftScript", "RaftCore RaftSystem"),
+    library("Sources/KeyValue/RaftRDB", "RaftCore RaftText RaftJSON"),
     library(
       "Sources/KeyValue/RaftKVMachine",
       "RaftCore RaftStore RaftStateMachine RaftSystem RaftScript RaftJSON RaftText RaftRDB RaftDigest DequeModule"
+    ),
+    library(
+      "Sources/KeyValue/RaftKVSupport",
+      "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL"
     ),
     library(
       "Sources/KeyValue/RaftKVClient",
@@ -196,12 +211,7 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftDigest RaftJSON RaftSystem RaftProcess RaftOperator RaftImport RaftProvisioning ArgumentParser Logging"
     ),
 
-    // For Swift servers. It is apart from the rest, so that the executable doesn't link these packages.
-    library(
-      "Sources/Library/RaftService",
-      "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle Tracing"),
-
-    // The modules that support it.
+    // The modules that support both.
     .systemLibrary(name: "RaftCSystem", path: "Sources/Support/RaftCSystem"),
     .systemLibrary(
       name: "RaftCRocksDB", path: "Sources/Support/RaftCRocksDB", pkgConfig: "rocksdb",
@@ -212,18 +222,9 @@ let package = Package(
     .systemLibrary(name: "RaftCZlib", path: "Sources/Support/RaftCZlib", providers: [.apt(["zlib1g-dev"])]),
     library("Sources/Support/RaftSystem", "RaftCSystem"),
     library("Sources/Support/RaftChecksum", "RaftCore RaftCSystem"),
-    library("Sources/KeyValue/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftText", "RaftCore"),
     library("Sources/Support/RaftJSON", "RaftCore RaftText"),
-    library("Sources/KeyValue/RaftRDB", "RaftCore RaftText RaftJSON"),
     library("Sources/Support/RaftDigest", "RaftCore RaftText RaftCOpenSSL"),
-    library(
-      "Sources/Library/RaftBackup",
-      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftChecksum RaftCOpenSSL"),
-    library(
-      "Sources/KeyValue/RaftKVSupport",
-      "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL"
-    ),
     library("Sources/Support/RaftLogging", "RaftCore RaftReplica Logging"),
 
     // The parts of the executable besides the node.
