@@ -10,7 +10,7 @@ from harness.redis_server import FAR_FUTURE, LIBRARY, insist_all, sample
 
 from .stage import Stage, expires_fields, same
 
-# Writes that patterns.txt lacks, because nodes or older sources don't have them, or their effect depends on time or chance.
+# Writes that patterns.txt lacks, because nodes or older sources lack them, or their effect depends on time or chance.
 FURTHER = """SWAPDB 0 1,PEXPIRE hash:1 30,SET str:1 5 PX 30,SPOP set:1 2,HPEXPIRE hash:2 30 FIELDS 1 a,\
 XTRIM stream:1 MAXLEN ~ 1,BITOP DIFF str:1 str:1 str:2,MSETEX 2 str:1 a str:2 b EX 900000,\
 XTRIM stream:2 MAXLEN 1 DELREF,SORT list:1 BY str:* GET hash:*->a ALPHA STORE list:2""".split(",")
