@@ -12,7 +12,7 @@ struct ClientPortTests {
       ("{\"type\"", DetectedProtocol.known(.json)), ("[", .known(.json)), ("-0", .known(.resp)),
       ("# note", .known(.resp)), ("\"SET\"", .known(.resp)), ("\u{FEFF}SET", .known(.resp)),
       ("\u{FEFF}\r\n{", .known(.json)), ("\u{FEFF}\n", .undecided),
-      ("*2\r\n", .known(.resp)),
+      ("*2\r\n", .known(.resp)), ("'SET' /a HTTP/1.1\r\n", .known(.http)), ("'SET' a 1\n", .known(.resp)),
       ("ping", .undecided), ("ping\n", .known(.resp)), ("SET /config/db HTTP/1.1\r\n", .known(.http)),
       ("GET key\r\n", .known(.resp)), ("GET / HTTP/1.1\r\n", .known(.http)),
       ("HEAD / HTTP/1.0\r\n", .known(.http)), ("GET /", .undecided), ("H", .undecided), ("", .undecided),

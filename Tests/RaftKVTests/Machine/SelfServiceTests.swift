@@ -153,6 +153,19 @@ struct SelfServiceTests {
       #expect((log.set(.evictionPolicy, policy.rawValue, of: "shop", by: "shop") != nil) == isWeaker)
       #expect(log.set(.evictionPolicy, policy.rawValue, of: "blog", by: "blog") == nil)
     }
+    #expect(log.set(.keepVersions, 5, of: "shop", by: "shop")?.contains("NOPERM") == true)
+    #expect(log.set(.keepVersions, 5, of: "blog", by: "blog") == nil)
+  }
+
+  @Test(
+    "an owner can't touch a confined user whose commands reach the whole cluster",
+    arguments: ["+config|set", "+acl|deluser", "+acl|getuser", "+client|kill", "+bgsave"])
+  func wider(rule: String) throws {
+    var log = try MachineLog.teams()
+    #expect(try log.change("ops", "on \(hash("1")) ~* +@read db=shop \(rule)", by: "root") == nil)
+    #expect(try log.change("ops", nil, by: "shop")?.contains("NOPERM") == true)
+    #expect(try log.change("ops", "-@all +@read", by: "root") == nil)
+    #expect(try log.change("ops", nil, by: "shop") == nil)
   }
 
   @Test("the rules of a user recreate any name of its namespace")

@@ -121,7 +121,8 @@ final class KeyValueStatusEndpoints: @unchecked Sendable {
     }
     let permissions = scope.viewer.userPermissions
     let seesRules = permissions.ownedNamespace != nil || permissions.allows("acl|list")
-    let rows = scope.users.all.filter { scope.includes(userNamed: $0.name) }.map { user in
+    let listed = scope.users.listed(for: scope.viewer.login)
+    let rows = listed.filter { scope.includes(userNamed: $0.name) }.map { user in
       // Beside an admin, a client without a login has fewer permissions than the rules of `default` say.
       let guest = user.name == User.defaultName ? scope.users.entry(for: .anonymous) : nil
       let allowed = (guest ?? scope.users[user.name])?.userPermissions ?? .beforeLogin

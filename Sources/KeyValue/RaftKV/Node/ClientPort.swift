@@ -137,7 +137,8 @@ enum DetectedProtocol: Hashable {
     // As Redis does, the node takes any line for an inline command, unless it's JSON or HTTP.
     switch first {
     case UInt8(ascii: "{"), UInt8(ascii: "["): self = .known(.json)
-    case 0x41...0x5A, 0x61...0x7A:
+    // A quote may begin an HTTP method too, and an inline command would drop it.
+    case 0x41...0x5A, 0x61...0x7A, UInt8(ascii: "'"):
       self = HTTPParser.speaksHTTP(bytes).map { .known($0 ? .http : .resp) } ?? .undecided
     case 0xEF, 0xFE, 0xFF: self = Self.afterByteOrderMark(bytes)
     // No text in UTF-8 begins with these.

@@ -164,7 +164,7 @@ extension KeyPage {
   /// Returns the page with only the keys that a user may read and that match a pattern, and the groups that may have such keys.
   package func filtered(for permissions: UserPermissions?, matching text: Bytes?) throws(CommandError) -> Self
   {
-    var (page, meter) = (self, WorkMeter())
+    var (page, meter) = (self, WorkMeter.forPermissions)
     let pattern = text.map { GlobPattern($0) }
     page.items = []
     for item in items {

@@ -123,6 +123,14 @@ package struct OwnerAuthority {
         return otherSetting
       }
       let own = namespaces[change.namespace]?.settings ?? NamespaceSettings()
+      // Only a namespace's own limit removes the versions of deleted keys, so they would displace the keys of other teams.
+      if change.setting == .keepVersions, change.number ?? 0 > own.keptVersions ?? 0, own.bytesMax == nil,
+        namespaces.cluster.policy != .noEviction
+      {
+        return CommandError(
+          "NOPERM without a maxmemory of its own, a namespace can't keep more versions in a cluster that evicts; ask an admin for a limit"
+        )
+      }
       guard change.setting == .evictionPolicy, own.bytesMax == nil,
         let policy = change.number.flatMap({ EvictionPolicy(rawValue: $0) })
       else { continue }

@@ -102,7 +102,9 @@ package struct HTTPParser {
   ///
   /// Only its end tells. `GET` is also a Redis command, and a web page can choose any method, such as `SET`.
   package static func speaksHTTP(_ bytes: Bytes) -> Bool? {
-    if let first = bytes.first, !(0x61...0x7A).contains(first | 0x20) { return false }
+    if let first = bytes.first, first != UInt8(ascii: "'"), !(0x61...0x7A).contains(first | 0x20) {
+      return false
+    }
     let head = bytes.prefix(headBytesMax)
     guard let end = head.firstIndex(of: UInt8(ascii: "\n")) else {
       return bytes.count < headBytesMax ? nil : mayBeginRequestLine(head)

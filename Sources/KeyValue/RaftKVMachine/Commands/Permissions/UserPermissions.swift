@@ -139,6 +139,11 @@ package final class UserPermissions: Sendable {
     guard let teamCommands, other.soleNamespace == soleNamespace, !other.isAdministrator,
       other.teamCommands?.isSubset(of: teamCommands, at: level) == true
     else { return false }
+    // For a user who is no owner, an admin's commands reach beyond the namespace.
+    func isWide(_ part: CommandInfo) -> Bool {
+      part.level <= level && part.categories.contains("admin") && other.commands.contains(part)
+    }
+    guard other.ownedNamespace != nil || !CommandTable.parts.contains(where: isWide) else { return false }
     func includes(_ own: (text: Bytes, pattern: GlobPattern), _ text: Bytes, _ pattern: GlobPattern) -> Bool {
       own.text == text
         || own.text == own.pattern.prefix + [UInt8(ascii: "*")]
