@@ -18,6 +18,8 @@ extension Keyspace {
       if mayHaveCollections, let work = reclaimGarbage(limit: min(membersLeft, 1_000), withExpiries: false) {
         freed += work.bytes + work.records * EvictionBatch.overheadBytes
         membersLeft -= max(rules.ownsGarbage ? work.steps : work.records, 4)
+        // A sweep of stale scores reads a whole set, however little it frees.
+        if rules.leavesStaleScores, work.bytes < work.steps { mayHaveCollections = false }
         continue
       }
       backend.store.warm(victims)
@@ -70,8 +72,10 @@ extension Keyspace {
     }
     guard garbage.mayExist else { return true }
     let (name, bytes) = (namespaces.records[slot].name, namespaces.records[slot].bytesToEvict)
-    membersLeft -= reclaimCollections(of: name, bytes: bytes, stepsMax: membersLeft)
-    return !garbage.hasCollections(of: name, in: backend)
+    // A sweep of stale scores would otherwise take all steps, and leave none for victims.
+    let stepsMax = rules.leavesStaleScores ? (membersLeft + 1) / 2 : membersLeft
+    membersLeft -= reclaimCollections(of: name, bytes: bytes, stepsMax: stepsMax)
+    return !garbage.hasCollections(of: name, withSweeps: false, in: backend)
   }
 
   /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its

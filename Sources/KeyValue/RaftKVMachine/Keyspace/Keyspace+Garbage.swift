@@ -133,7 +133,10 @@ extension Keyspace {
       return item.remove(within: &work, in: &backend, &counts, &namespaces)
     }
     // A sweep rewrites the record of its key, which a running command may be about to store.
-    guard !backend.undoLog.isOpen else { return false }
+    guard !backend.undoLog.isOpen else {
+      work.spend(steps: 1)
+      return false
+    }
     guard let rest = sweep.advance(in: item.namespace, within: &work, &self) else { return true }
     item.value = rest
     return false

@@ -72,9 +72,9 @@ extension Keyspace {
       // The steps suffice for all that the command has written. Otherwise, it could always leave enough garbage to be excused.
       let stepsMax = Self.garbageStepsMax + 4 * (tally.keys + tally.members) + meter.heldBytes / 1_024
       reclaimCollections(of: former.name, bytes: growth(at: slot, from: former), stepsMax: stepsMax)
-      guard growth(at: slot, from: former) > 0, !garbage.hasCollections(of: former.name, in: backend) else {
-        continue
-      }
+      guard growth(at: slot, from: former) > 0,
+        !garbage.hasCollections(of: former.name, withSweeps: false, in: backend)
+      else { continue }
       activity.note(rejectionIn: former.name)
       throw .full(namespace: former.name)
     }

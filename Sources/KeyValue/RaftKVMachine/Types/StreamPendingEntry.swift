@@ -4,7 +4,7 @@ import struct RaftSystem.ByteArrayBuilder
 
 /// An entry that a consumer has received but not acknowledged.
 ///
-/// Its record has the time and the count (8 bytes each, little-endian), and the consumer. If the highest bit of the time is set, the
+/// Its record has the time and the count (8 bytes each, little-endian), and the consumer. If the two highest bits of the time are set, the
 /// ``order`` follows the count, and has the highest bit set if the entry ``isReleased``.
 struct StreamPendingEntry {
   let id: StreamID
@@ -19,6 +19,9 @@ struct StreamPendingEntry {
   var isReleased = false
 
   private static var highestBit: UInt64 { 1 << 63 }
+  /// The bits of a stored time that announce an order. Below level 12, a restored time could reach the highest bit alone.
+  private static var orderMark: UInt64 { 3 << 62 }
+  static var timeMax: UInt64 { ~orderMark }
 
   init(_ id: StreamID, consumer: Bytes, time: UInt64, count: UInt64) {
     (self.id, self.consumer, self.time, self.count) = (id, consumer, time, count)
@@ -35,16 +38,16 @@ struct StreamPendingEntry {
     self.id = id
     time = value.count >= 16 ? value.littleEndian(at: 0) : 0
     count = value.count >= 16 ? value.littleEndian(at: 8) : 0
-    let hasOrder = time >= Self.highestBit && value.count >= 24
+    let hasOrder = time >= Self.orderMark && value.count >= 24
     consumer = Bytes(value.dropFirst(hasOrder ? 24 : 16))
     guard hasOrder else { return }
     let word: UInt64 = value.littleEndian(at: 16)
-    (time, order, isReleased) = (time - Self.highestBit, word & ~Self.highestBit, word >= Self.highestBit)
+    (time, order, isReleased) = (time - Self.orderMark, word & ~Self.highestBit, word >= Self.highestBit)
   }
 
   var value: InlineBytes {
     InlineBytes(upTo: 24 + consumer.count) {
-      $0.append(littleEndian: order > 0 ? time | Self.highestBit : time)
+      $0.append(littleEndian: order > 0 ? time | Self.orderMark : time)
       $0.append(littleEndian: count)
       if order > 0 { $0.append(littleEndian: isReleased ? order | Self.highestBit : order) }
       $0.append(consumer)

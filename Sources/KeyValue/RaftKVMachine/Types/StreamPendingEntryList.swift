@@ -151,7 +151,8 @@ struct StreamPendingEntryList {
   ) throws(CommandError) {
     var entry = entry
     if store.rules.followsRedis88 {
-      (entry.time, entry.count) = (min(entry.time, UInt64(Int64.max)), min(entry.count, UInt64(Int64.max)))
+      entry.time = min(entry.time, StreamPendingEntry.timeMax)
+      entry.count = min(entry.count, UInt64(Int64.max))
     }
     if entry.isReleased { try beginTiming(&store) }
     if progress.timed != nil {
@@ -175,7 +176,8 @@ struct StreamPendingEntryList {
     }
     guard let first = delivered.first, let last = delivered.last else { return }
     let range = SortedIndexKeyRange(lower: first.id.place, upper: last.id.place + [0])
-    var formers = try entries(at: range, limit: progress.indexed == nil ? 0 : .max, &store)[...]
+    let hasIndex = progress.indexed != nil || progress.timed != nil
+    var formers = try entries(at: range, limit: hasIndex ? .max : 0, &store)[...]
     for entry in delivered {
       formers = formers.drop { $0.id < entry.id }
       try set(entry, replacing: formers.first?.id == entry.id ? formers.first : nil, &store)

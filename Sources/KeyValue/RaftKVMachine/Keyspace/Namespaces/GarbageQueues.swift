@@ -73,9 +73,13 @@ struct GarbageQueues: Sendable {
   }
 
   /// Returns whether a namespace has garbage that counts toward its size.
-  func hasCollections(of namespace: Bytes, in backend: NodeBackend) -> Bool {
+  ///
+  /// - Parameter withSweeps: Whether a sweep of stale scores counts. It can't run during a command, and may free little.
+  func hasCollections(of namespace: Bytes, withSweeps: Bool = true, in backend: NodeBackend) -> Bool {
     count(of: namespace, in: backend) > 0
-      && items(of: namespace, limit: 1, in: backend).contains { $0.id != GarbageItem.flushedExpiries }
+      && items(of: namespace, limit: 1, in: backend).contains {
+        $0.id != GarbageItem.flushedExpiries && (withSweeps || StaleScoreSweep(encoded: $0.value) == nil)
+      }
   }
 
   // MARK: - Changing
