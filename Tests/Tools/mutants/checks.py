@@ -91,7 +91,7 @@ def failed_test(copy: Path, *options: str, folder: Path = ROOT, **variables: str
 def build_copy(name: str, bugs: list[Bug], *options: str) -> Path:
     """Builds a copy of the package in which PLANTED_BUG selects a bug. Unchanged files aren't compiled again."""
     copy, files = ROOT / ".build" / name, planted_files(bugs)
-    modules = {"/".join(path.split("/")[:2]) for path in files}
+    modules = {re.sub(r"(/Raft\w+)/.*", r"\1", path) for path in files}
     files |= {f"{module}/PlantedBug.swift": f"import Foundation\n\n{SWITCH}" for module in modules}
     update_copy(ROOT, copy, files)
     subprocess.run([ROOT / "Scripts/build.sh", *options], cwd=copy, stdout=sys.stderr, check=True)

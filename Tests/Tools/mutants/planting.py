@@ -46,7 +46,8 @@ def plant(text, bugs):
         branches[start, end] += f" if plantedBug == {bug.number} {{{body}\n}} else"
     for (start, end), branch in sorted(branches.items(), reverse=True):
         text = f"{text[:start]}{branch} {{{text[start:end]}\n}}{text[end:]}"
-    return f"import RaftCore\n{text}" if bugs else text
+    # RaftSystem doesn't depend on RaftCore, and gets a switch of its own.
+    return f"import RaftCore\n{text}" if bugs and "/RaftSystem/" not in bugs[0].path else text
 
 
 def planted_files(bugs: list[Bug]) -> dict[str, str]:

@@ -28,6 +28,8 @@ struct CommandPath {
     let longer = subcommands.filter { $0.configuration.subcommands.contains { $0._commandName == next } }
     let choices = subcommands.map { $0._commandName }
     let meant = longer.count == 1 ? "\(longer[0]._commandName) \(next)" : choices.nearest(to: next)
+    // The word after `config` may be a setting.
+    guard meant != nil || names != ["config"] else { return nil }
     let start = names.map { $0 + " " }.joined()
     return "there is no command '\(start)\(next)'; "
       + (meant.map { "did you mean '\(start)\($0)'?" }
