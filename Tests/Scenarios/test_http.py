@@ -419,6 +419,15 @@ def test_no_other_site_reads_or_changes_data(api, node):
     assert own.headers["X-Content-Type-Options"] == "nosniff"
 
 
+def test_a_proxy_lends_its_address_to_nobody(api):
+    api.call("putKey", "k", b"precious")
+    for header in ("Forwarded", "X-Forwarded-For", "X-Real-IP", "Via"):
+        for name in ("getKey", "deleteKey"):
+            assert api.call(name, "k", headers={header: "192.0.2.1"}).error == (401, "login_required")
+        assert api.ask("GET", "/metrics", headers={header: "192.0.2.1"}).status == 200
+    assert api.call("getKey", "k").body == b"precious"
+
+
 def exchange(node, text):
     """Returns all that the node sends until it closes the connection."""
     with Connection(node.port) as client:

@@ -13,7 +13,7 @@ struct LevelLimitTests {
   private static let newest =
     ProcessInfo.processInfo.environment["NEWEST_LEVEL"].flatMap { UInt8($0) } ?? FeatureLevel.highest
 
-  /// The sweep passes few members to each command. Here, the words after `|` are repeated for each `#`. After `MULTI`, the whole
+  /// These take the place of the sweep's commands with many members. The words after `|` are repeated for each `#`. After `MULTI`, the whole
   /// command is.
   ///
   /// A `*` marks the known exception. A command that changes or removes a short member must hold its whole bucket, which level 9
@@ -81,7 +81,9 @@ struct LevelLimitTests {
 
   private static func check(_ dataSet: String, _ data: SweepData) throws {
     // Only a connection knows NAMESPACES.
-    let cases = try SweepCase.all().filter { $0.dataSet == dataSet && $0.command != "NAMESPACES" }
+    let cases = try SweepCase.all().filter {
+      $0.dataSet == dataSet && $0.command != "NAMESPACES" && !$0.needsLevel12 && !$0.hasManyMembers
+    }
     let (logs, firstKey) = (replicas(with: dataSet, data), data.commands(of: dataSet).firstKey)
     var cache: [[String]: [MachineLog]] = [:]
     for each in cases {
@@ -130,8 +132,8 @@ struct LevelLimitTests {
   @Test("for each data set of the sweep")
   func coverage() throws {
     let checked = Self.shapes.components(separatedBy: ",").map { $0.components(separatedBy: ":")[0] }
-    // No earlier level writes documents.
-    #expect(Set(try SweepCase.all().map(\.dataSet)) == Set(checked + ["documents"]))
+    // No earlier level writes documents, and a connection answers the commands of messages.
+    #expect(Set(try SweepCase.all().map(\.dataSet)) == Set(checked + ["documents", "messages"]))
   }
 
   @Test("for many random members", .long, arguments: [0, 200])

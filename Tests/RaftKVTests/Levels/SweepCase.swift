@@ -11,6 +11,17 @@ struct SweepCase {
   /// Whether its line begins with a `*`.
   let isMarked: Bool
 
+  /// Whether it has a command or an option that no earlier level knows.
+  var needsLevel12: Bool {
+    command.contains(
+      /^(MSETEX|INCREX|XNACK|XCFGSET|XIDMPRECORD|BITOP ONE) | (CLAIM|IDMP|DELREF) (0 |producer|MAXLEN)/)
+  }
+
+  /// Whether it has a placeholder for a hundred members.
+  var hasManyMembers: Bool {
+    (preparation + [command]).contains { $0.contains(/\{(members|keys|pairs|values|scored)\}/) }
+  }
+
   static func all() throws -> [SweepCase] {
     let root = (0..<4).reduce(URL(fileURLWithPath: #filePath)) { url, _ in url.deletingLastPathComponent() }
     return parse(

@@ -12,7 +12,8 @@ extension HTTPHandler {
     }
     let edition = access.edition
     if let admitted, admitted.edition == edition, admitted.host.elementsEqual(request.host),
-      Self.areEqual(admitted.authorization, request[.authorization])
+      Self.areEqual(admitted.authorization, request[.authorization]),
+      admitted.authorization != nil || !request.isForwarded
     {
       return route(request)
     }
@@ -20,6 +21,11 @@ extension HTTPHandler {
       if case .failure(let refusal) = result { return send(KeyAPIError(RequestRefusal(refusal)).response) }
       if let (status, reason) = refusalOfHost(request, viewer(login)) {
         return send(KeyAPIError(status == .unauthorized ? "login_required" : "cross_site", reason).response)
+      }
+      // A proxy that was set up for the metrics would otherwise publish the keys, because it calls from a trusted address.
+      if request.isForwarded, !viewer(login).isProven {
+        return send(
+          KeyAPIError("login_required", "a request for keys through a proxy needs a login").response)
       }
       admitted = (request[.authorization].map { Bytes($0) }, Bytes(request.host), edition)
       route(request)

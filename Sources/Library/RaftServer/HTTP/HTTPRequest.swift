@@ -37,12 +37,20 @@ package struct HTTPRequest: Sendable {
     case contentEncoding = "content-encoding"
     case ifMatch = "if-match"
     case ifNoneMatch = "if-none-match"
+    case forwarded
+    case forwardedFor = "x-forwarded-for"
+    case realIP = "x-real-ip"
+    case via
 
     fileprivate var isList: Bool {
       switch self {
       case .connection, .expect, .transferEncoding, .contentEncoding, .ifMatch, .ifNoneMatch: true
-      default: false
+      default: isOfProxy
       }
+    }
+
+    fileprivate var isOfProxy: Bool {
+      self == .forwarded || self == .forwardedFor || self == .realIP || self == .via
     }
   }
 
@@ -72,6 +80,8 @@ package struct HTTPRequest: Sendable {
   /// Whether the client wants only the header.
   package var isHead: Bool { method == .head }
   package var hasBody: Bool { bodyLength != 0 }
+  /// Whether a proxy says that it has passed the request on.
+  package var isForwarded: Bool { fields.contains { $0.field.isOfProxy } }
 
   /// The path as it was sent, and the part of the target after the question mark.
   package var encodedPath: ArraySlice<UInt8> { bytes[pathRange] }
