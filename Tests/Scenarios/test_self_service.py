@@ -159,6 +159,16 @@ print(cache.get(remember.delay(sys.argv[1]).get(timeout=90)))
 """
 
 
+def test_an_owner_sees_the_real_store_and_is_not_told_to_add_an_admin(raftnode):
+    with Cluster(raftnode, 1, store="log") as cluster, cluster.nodes[0].redis() as admin:
+        admin.insist("ACL", "SETUSER", "shop", "on", ">secret", "~*", "&*", "+@all", "db=shop", "owner")
+        with cluster.nodes[0].json() as owner:
+            owner.insist({"type": "login", "user": "shop", "password": "secret"})
+            status, refusal = (json.dumps(owner.ask({"type": name})) for name in ("status", "snapshot"))
+    assert '"store": "log"' in status and '"store": "database"' not in status
+    assert "ask the namespace's owner" in refusal and "user add" not in refusal
+
+
 def test_django_and_celery_survive_a_failover_with_the_settings_of_the_manual(raftnode, tmp_path):
     ports = free_ports(3)
     with Shell(raftnode, tmp_path, ports) as shell:

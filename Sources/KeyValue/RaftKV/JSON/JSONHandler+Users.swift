@@ -119,13 +119,14 @@ extension JSONHandler {
   private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: PermissionDenial?) {
     guard let denial else { return carryOut(operation, number, as: login) }
     if denial != .loginRequired { note(denial.reason, operation.name, login.user) }
-    let isGuest = access.knownUsers.userPermissions(of: login).isGuest
-    let forbidden = RequestRefusal.forbidden + (isGuest ? "; \(RequestRefusal.guestAdvice)" : "")
+    let permissions = access.knownUsers.userPermissions(of: login)
+    let forbidden = RequestRefusal.forbidden + (permissions.isGuest ? "; \(RequestRefusal.guestAdvice)" : "")
+    let needsMore =
+      permissions.ownedNamespace == nil ? RequestRefusal.needsAdministrator : RequestRefusal.beyondTeam
     let refusal =
       denial == .loginRequired
       ? RequestRefusal(.loginRequired, RequestRefusal.loginRequired)
-      : RequestRefusal(
-        .forbidden, operation.isAdministrative ? RequestRefusal.needsAdministrator : forbidden)
+      : RequestRefusal(.forbidden, operation.isAdministrative ? needsMore : forbidden)
     client.refuse(number, refusal)
   }
 
@@ -203,6 +204,8 @@ extension RequestRefusal {
   )
   fileprivate static let needsKey =
     "this needs the key of the cluster, as --key FILE, or a user with the role admin, who has logged in"
+  fileprivate static let beyondTeam =
+    "this user may not do that; ask the namespace's owner about its users and settings, or a user with the role admin"
   static let needsAdministrator =
     "this needs a user with the role admin, who has logged in; if there is none: raftnode user add NAME --role admin"
 

@@ -88,7 +88,8 @@ struct JSONOwnerView {
     )
     (limited.leaderAddress, limited.clusterID) = (status.leaderAddress, status.clusterID)
     (limited.commitIndex, limited.appliedIndex) = (status.commitIndex, status.appliedIndex)
-    (limited.lastIndex, limited.store, limited.version) = (status.lastIndex, status.store, status.version)
+    (limited.lastIndex, limited.version) = (status.lastIndex, status.version)
+    limited.storeName = status.storeName
     (limited.level, limited.silenceMilliseconds) = (status.level, status.silenceMilliseconds)
     (limited.activeSite, limited.fork) = (status.activeSite, status.fork)
     limited.members = status.members.map { member in

@@ -25,7 +25,7 @@ function usageCard(name, usage) {
   const { bytes, limit, policy } = usage;
   const outlook = !limit ? "It has no limit of its own, and shares the cluster's room."
     : evicts(usage) ? `At its limit, keys are evicted by the policy ${policy}.`
-      : bytes >= limit ? "It is full, so writes that add data are rejected." : "At its limit, writes that add data are rejected.";
+      : bytes >= limit ? "It is full, so writes that add data are rejected." : "Once it is full, writes that add data will be rejected.";
   return make("section.card.usage", make("div.bar", make("h2.text", make("span", "Namespace"), name),
     !activity.viewer.no_keys && make("a.button", { href: address("keys", { namespace: name }) }, "Browse keys")),
   make("p.amount", make("b", storedSize(usage)), limit && ` of ${size(limit)} · ${percent(1000 * bytes / limit)}`),

@@ -129,7 +129,7 @@ extension NamespacesCommand {
         "console:  \(page)",
         "shell:    export " + variables.map { "\($0)=\(TextFormatting.command($1))" }.joined(separator: " "),
       ]
-      if isEncrypted { lines.append("TLS:      clients trust ca.pem, which raftnode key authority prints") }
+      if isEncrypted { lines.append("TLS:      hand over ca.pem too, which raftnode key authority prints") }
       print(lines.joined(separator: "\n"))
     }
   }

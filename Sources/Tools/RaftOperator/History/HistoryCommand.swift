@@ -54,6 +54,11 @@ struct HistoryCommand: OperatorCommand {
     if let place, !hasPlace, place.contains("/") {
       StandardError.write(
         "raftnode: \(place.shellWord) is read as a key; a destination begins with s3:// or file://")
+      if !archive, !allWrites {
+        StandardError.write(
+          "raftnode: its namespace keeps no versions, so this reads the log archive; see raftnode config set keep-versions"
+        )
+      }
     }
     var scheduled = hasPlace ? nil : try ClusterBackupDestination(of: node)
     let place = scheduled?.address ?? place ?? ""
