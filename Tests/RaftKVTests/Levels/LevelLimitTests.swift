@@ -72,9 +72,11 @@ struct LevelLimitTests {
   }
 
   private static func compare(_ requests: [LevelLimitComparison.Request], _ title: String) {
+    // From level 12, that reply has the further fields of Redis 8.8.
+    let hasLongerReply = title.hasPrefix("XINFO STREAM")
     for finding in LevelLimitComparison.findings(
       in: requests[requests.count - 1], against: requests.dropLast())
-    {
+    where !hasLongerReply || finding.setting != .replyLimit {
       Issue.record("\(title): \(finding)")
     }
   }

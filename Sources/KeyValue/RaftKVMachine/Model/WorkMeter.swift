@@ -87,7 +87,7 @@ package struct WorkMeter: Hashable, Sendable {
   /// The memory that the commands may still take, in bytes.
   private(set) var memoryBytesLeft: Int
   /// The data that the running command has read, and that earlier ones have, in bytes.
-  private var gatheredBytes = 0
+  private(set) var gatheredBytes = 0
   private var gatheredEarlier = 0
   /// The limit on the sum of all that memory and the answers, and the bytes that are left until its next check.
   private var totalBytesMax = Int.max
@@ -281,6 +281,9 @@ package struct WorkMeter: Hashable, Sendable {
     bytesUntilDraw &-= bytes
     if bytesUntilDraw < 0 { try draw() }
   }
+
+  /// Gives back what the command has gathered since the count was `start`, because it has kept none of it.
+  mutating func forgetGathered(since start: Int) { gatheredBytes = start }
 
   /// Charges for starting a command, in a script or outside of one.
   @inline(__always)

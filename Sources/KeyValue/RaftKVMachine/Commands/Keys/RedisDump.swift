@@ -50,6 +50,9 @@ enum RedisDump {
     throws(CommandError) -> Bool
   {
     guard store.rules.followsRedis88, let record else { return false }
+    // The dump reads these records again, and must not need more memory than at earlier levels.
+    let gathered = store.meter.gatheredBytes
+    defer { store.meter.forgetGathered(since: gathered) }
     return try RDBValueEncoder.needsWholeStream(value, in: record.namespace) {
       prefix, visit throws(CommandError) in
       guard let section = StoredCollection.RecordKind(rawValue: prefix[record.restOffset - 1]) else { return }
