@@ -96,9 +96,10 @@ struct ConventionalJSONTests {
     }
     let decimals: [(String, Decimal?)] = [
       ("1.5E+2", 150), ("-0.0", 0), (#""-7""#, -7), ("1e400", nil), (#""""#, nil), (#""1.2.3""#, nil),
-      ("1" + String(repeating: "0", count: 130), Decimal(sign: .plus, exponent: 127, significand: 1_000)),
     ]
     for (text, value) in decimals { #expect(Self.read(Decimal.self, text) == value, "\(text)") }
+    let digits = "1" + String(repeating: "0", count: 130)
+    #expect(Self.read(Decimal.self, digits)?.description == digits)
     #expect(Self.read(Data.self, #""A*==""#) == nil)
   }
 }

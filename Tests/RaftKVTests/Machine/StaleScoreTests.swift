@@ -80,12 +80,12 @@ struct StaleScoreTests {
 
   @Test("excuse no growth beyond a namespace's limit")
   func limit() {
-    var log = Self.filled(count: 5_000, memoryBytes: 16 << 20)
+    var log = Self.filled(count: 9_000, memoryBytes: 16 << 20)
     log.configure(String(decoding: MachineLog.namespace, as: UTF8.self), "maxmemory=\(1 << 20)")
     let script = "EVAL redis.call('ZREMRANGEBYRANK','k',0,4499)_redis.call('SET','a',ARGV[1]) 0 "
     let reply = log.run(script + String(repeating: "x", count: 2_500_000))
     #expect(reply == .error(CommandError.full(namespace: MachineLog.namespace).text))
-    #expect(log.run(["ZCARD k", "EXISTS a"]) == [.integer(5_000), .integer(0)])
+    #expect(log.run(["ZCARD k", "EXISTS a"]) == [.integer(9_000), .integer(0)])
     #expect(log.run(script + "x") == .null && log.collection("k")?.staleScores != nil)
   }
 
