@@ -72,7 +72,7 @@ def cost(node: Node, is_http: bool, writes: bool, connections: int, seconds: flo
         while time.monotonic() < end:
             send_round(requests[count % len(KEYS) :][:connections])
             count += connections
-        return (usage(node).seconds - before) / count
+        return float(usage(node).seconds - before) / count
 
 
 def cost_rows(executable: str, seconds: float) -> Iterator[Row]:

@@ -92,7 +92,8 @@ class Team:
         self.connect()
 
     def close(self) -> None:
-        for client in (self.admin, self.json, self.http, self.watcher, *self.clients.values()):
+        self.http.close()
+        for client in (self.admin, self.json, self.watcher, *self.clients.values()):
             client.close()
 
     def log_in(self, words: list[str]) -> RedisClient:
