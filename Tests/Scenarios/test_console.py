@@ -27,7 +27,7 @@ COMMON = "+@connection +info"
 ROLES = {
     "root": "~* &* +@all",
     "owner": "~* &* +@all owner resetdbs db=shop",
-    "writer": f"~* +@read +@write -@dangerous {COMMON} resetdbs db=shop",
+    "writer": "~* +@read +@write +@connection -@dangerous +info resetdbs db=shop",
     "reader": f"~* +@read -@dangerous {COMMON}",
     "monitor": f"+dbsize {COMMON}",
 }

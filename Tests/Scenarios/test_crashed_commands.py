@@ -140,5 +140,5 @@ def test_a_machine_with_its_own_files_waits_for_the_operator(raftnode, shop):  #
     assert not any("skipped the command" in replica.log for replica in replicas)
 
     done = run(raftnode, replicas, *skip, "--yes", "--json")
-    assert json.loads(done.stdout)["data"] is True, done
+    assert done.returncode == 0 and json.loads(done.stdout)["data"] is True, done
     expect_skipped(replicas)

@@ -87,12 +87,16 @@ struct CrashCommand: ParsableCommand {
     func send(_ decision: CrashedCommand.Decision) throws(NodeError) -> NodeReply {
       var request = NodeRequest("crash", [("action", decision.rawValue)])
       request.add("revision", revision)
-      do { return try node.ask(request) } catch {
-        // Only a skip can come too early. Otherwise, the leader knows no such command, and waiting doesn't help.
-        guard decision != .skip, case .refused(let failure) = error, failure.code == "waiting" else {
-          throw error
+      let deadline = SystemClock.milliseconds + node.patience * 1_000
+      while true {
+        do { return try node.ask(request) } catch {
+          guard case .refused(let failure) = error else { throw error }
+          // Only a skip can come too early. Otherwise, the leader knows no such command, and waiting doesn't help.
+          if decision != .skip, failure.code == "waiting" { throw .senseless(failure.message) }
+          // A leader that can't apply tries to hand over, and takes no decision meanwhile.
+          guard failure.code == "busy", SystemClock.milliseconds < deadline else { throw error }
+          WaitNotice.pause(milliseconds: 100, for: "the leader to end its handover")
         }
-        throw .senseless(failure.message)
       }
     }
 
