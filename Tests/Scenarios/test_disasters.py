@@ -322,8 +322,12 @@ def test_a_restore_follows_the_name_through_disasters(raftnode: Path, destinatio
             if after:
                 prod.store(after)
         assert not problems(prod.first)
-        names = json.loads(run(prod.first, "backup", "list", destination, "--json").stdout)["names"]
-        assert set(names) == {"prod", "staging"}
+
+        def names() -> set[str]:
+            return set(json.loads(run(prod.first, "backup", "list", destination, "--json").stdout)["names"])
+
+        # A cluster records its name after its first backup, which the last one may be making now.
+        eventually("each backup has its cluster's name", lambda: names() == {"prod", "staging"})
 
         # Another point in time for the restored cluster is a new request.
         prod.start(restore_from=destination, restore_at="2026-01-31 14:03 UTC")

@@ -77,7 +77,8 @@ struct SentinelPortSession {
     guard case .map(let fields) = reply else { return reply }
     return .map(
       fields.filter { $0.key != .bulk("role") }
-        .map { $0.key == .bulk("mode") ? .init($0.key, .bulk("sentinel")) : $0 })
+        .map { $0.key == .bulk("mode") ? .init($0.key, .bulk("sentinel")) : $0 }
+        .map { $0.key == .bulk("modules") ? .init($0.key, .array([])) : $0 })
   }
 
   private mutating func client(_ request: Words) -> Reply {

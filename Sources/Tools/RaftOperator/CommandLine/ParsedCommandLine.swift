@@ -42,9 +42,10 @@ package enum ParsedCommandLine {
         return
       }
       let text = program.fullMessage(for: error)
-      let isVersion = text == program.configuration.version
+      // Programs read these, so they get no examples.
+      let isData = text == program.configuration.version || arguments.contains("--experimental-dump-help")
       self = .print(
-        isVersion ? text : HelpText(of: Program.Documented.self).text(for: path.names, ofParser: text))
+        isData ? text : HelpText(of: Program.Documented.self).text(for: path.names, ofParser: text))
     }
   }
 
