@@ -243,7 +243,7 @@ let package = Package(
     ),
     library(
       "Sources/Tools/RaftProvisioning",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVClient RaftKVMachine RaftKVSupport RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVClient RaftKVMachine RaftKVSupport RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
     ),
 
     library(

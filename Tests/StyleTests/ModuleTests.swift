@@ -90,6 +90,7 @@ struct ModuleTests {
     arguments: [
       ("RaftKVMachine", "RaftReplica RaftTransport"), ("RaftReplica", "RaftServer RaftBackup"),
       ("RaftTestCluster", "RaftServer RaftBackup RaftKVMachine RaftScript"), ("RaftImport", "RaftKV"),
+      ("RaftProvisioning", "RaftKV"),
     ])
   func independence(_ module: String, _ others: String) {
     let prerequisites = Self.prerequisites(of: module)

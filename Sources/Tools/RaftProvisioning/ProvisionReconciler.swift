@@ -1,6 +1,6 @@
 import RaftCore
 import RaftDigest
-import RaftKV
+import RaftKVClient
 import RaftKVMachine
 import RaftKVSupport
 import RaftOperator

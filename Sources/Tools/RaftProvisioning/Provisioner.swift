@@ -1,6 +1,6 @@
 import Logging
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftKVMachine
 import RaftKVSupport
 import RaftProcess
@@ -18,7 +18,7 @@ package actor Provisioner {
   private var file: ProvisionFile
   private let reconciler: ProvisionReconciler
   private let replica: KeyValueReplica
-  private let port: ClientPort
+  private let port: any ProvisioningPortAccess
   private let logger: Logger
   /// Whether the cluster is open by a newer file, so that this node admits anonymous clients against its own.
   private var admitsAnonymous = false
@@ -37,7 +37,9 @@ package actor Provisioner {
   /// The reason for each kind of problem, as it was last logged.
   private var faults: [ProblemKind: String] = [:]
 
-  package init(_ file: ProvisionFile, _ replica: KeyValueReplica, _ port: ClientPort, _ logger: Logger) {
+  package init(
+    _ file: ProvisionFile, _ replica: KeyValueReplica, _ port: any ProvisioningPortAccess, _ logger: Logger
+  ) {
     self.file = file
     reconciler = ProvisionReconciler(file, replica)
     self.replica = replica

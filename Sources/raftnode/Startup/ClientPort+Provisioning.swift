@@ -1,0 +1,4 @@
+import RaftKV
+import RaftProvisioning
+
+extension ClientPort: ProvisioningPortAccess {}
