@@ -8,7 +8,7 @@ struct MutantTests {
     arguments: [
       ("mutants.txt", "Sources/RaftCore"), ("replica.txt", "Sources"),
       ("machine.txt", "Sources/KeyValue/RaftKVMachine"), ("nodes.txt", "Sources"),
-      ("overload.txt", "Sources"),
+      ("overload.txt", "Sources"), ("sanitized.txt", "Sources"),
       ("sites.txt", "Sources"), ("service.txt", "Sources"),
     ])
   func texts(_ list: String, _ folder: String) throws {

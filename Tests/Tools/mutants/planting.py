@@ -20,9 +20,10 @@ SWIFTC = ["swiftc", "-O", "-wmo", "-swift-version", "6", "-suppress-warnings", f
     f"-I{path.parent}" for path in sorted(ROOT.glob("Sources/Support/*/module.modulemap"))
 ]
 SWITCH = "nonisolated(unsafe) public var plantedBug = 0\n"
-# A function, initializer, computed property or getter, up to the brace that opens its body.
+# A function, initializer, computed property or getter, up to the brace that opens its body. A parameter's default may be a closure.
 DECLARATION = re.compile(
-    r"^( +)(?:[@\w]+ |@inline\(\w+\) )*(?:(?:func |init\b)[^{]*|var \w+: [^={\n]*|get )\{(?!\s*(?:mutating )?get \{)", re.MULTILINE)
+    r"^( +)(?:[@\w]+ |@inline\(\w+\) )*(?:(?:func |init\b)(?:= \{[^{}]*\}|[^{])*|var \w+: [^={\n]*|get )"
+    r"\{(?!\s*(?:mutating )?get \{)", re.MULTILINE)
 
 
 def enclosing_body(text, bug):
