@@ -4,6 +4,7 @@
 #   podman run --publish 5000:5000 --volume raftnode:/var/lib/raftnode raftnode \
 #     --ip 203.0.113.7:5000 --listen 0.0.0.0:5000
 #
+# Clients of the published port need a login or --trust; see Docs/operating/install.md.
 # Both images must have the same release of Debian, because the package needs the libraries that it was built with.
 ARG BUILDER=docker.io/library/swift:6.3.1-bookworm
 ARG BASE=docker.io/library/debian:12-slim
