@@ -65,6 +65,13 @@ struct LogEntryGenerator {
       + [limits()].compactMap { $0 }
   }
 
+  /// Returns the entries that remove all keys. Their versions would outlast a flush.
+  func clearing() -> [KeyValueCommand] {
+    let flush = KeyValueCommand.run([KeyValueCall(namespace: [], arguments: [Bytes("flushall".utf8)])])
+    guard level == FeatureLevel.highest else { return [flush] }
+    return [.configure([NamespaceSettingChange(.keepVersions, of: Self.namespaces[0], to: nil)]), flush]
+  }
+
   /// Returns entries that remove many short members at once. Single commands rarely meet a collection that is large enough.
   private func bulkRemovals() -> [KeyValueCommand] {
     // With a copy of the generator, these draws don't change the other entries of a seed.

@@ -64,8 +64,7 @@ package struct TwinRun {
     if maker.random.isOne(in: 25) { try twins.flush() }
     if maker.random.isOne(in: 40) { try twins.transferSnapshot() }
     if twins.snapshot.count > Self.stateBytesMax, maker.random.isOne(in: 3) {
-      try apply(.run([KeyValueCall(namespace: [], arguments: [Bytes("flushall".utf8)])]))
-      for command in maker.opening() { try apply(command) }
+      for command in maker.clearing() + maker.opening() { try apply(command) }
     }
     switch maker.random.below(20) {
     case 0...1: _ = try read(maker.query())
