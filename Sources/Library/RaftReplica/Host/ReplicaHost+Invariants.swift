@@ -13,7 +13,7 @@ extension ReplicaHost {
     assert(measurements.metrics.pendingWrites >= 0, "each write ends once")
     assert(measurements.metrics.pendingWrites == 0 || !writers.isEmpty, "a pending write has a caller")
     guard let running else {
-      return assert(writers.isEmpty && readers.isEmpty, "every request ends with its driver")
+      return assert(writers.isEmpty && !reads.hasCallers, "every request ends with its driver")
     }
     assert(!isStopped, "a stopped replica has no driver")
     assert(driverFactory.applier == nil, "only the driver has the applier")
@@ -22,9 +22,9 @@ extension ReplicaHost {
     )
     assert(
       !running.driver.isWriting || diskTasks.isBusy, "the store has the driver's write")
-    assert(running.driver.viewCount <= longReads.count, "each frozen view has a running query")
+    assert(running.driver.viewCount <= reads.longQueryCount, "each frozen view has a running query")
     assert(
-      !isApplyingPutOff || diskTasks.isBusy || isMachineBusy || isFlushScheduled,
+      !machineRunner.isApplyingPutOff || diskTasks.isBusy || isMachineBusy || isFlushScheduled,
       "a flush will follow that applies the postponed entries")
     #endif
   }

@@ -63,7 +63,7 @@ extension ReplicaHost: TransportDelegate {
       if running?.driver.shuns(peer, boot: frame.header.boot) == true { return }
       return withCluster { $0.receive(frame, from: peer) }
     }
-    guard cluster.isFellow(peer) else { return receive(frame, fromStranger: peer) }
+    guard membership.isFellow(peer) else { return receive(frame, fromStranger: peer) }
     switch frame.header.kind {
     case .health: health.receiveHealth(frame, from: peer)
     case .standbyLags: health.standbys.receiveLags(frame, from: peer)
@@ -93,7 +93,7 @@ extension ReplicaHost: TransportDelegate {
 
   /// Compares the histories of the nodes that have turned out to belong to the cluster since they sent them.
   private func compareEarlyHistories() {
-    for early in running?.driver.earlyHistories ?? [] where cluster.isFellow(early.node) {
+    for early in running?.driver.earlyHistories ?? [] where membership.isFellow(early.node) {
       _ = withDriver { $0.compareHistory(with: early.note, of: early.node, boot: early.boot) }
     }
   }
@@ -158,12 +158,12 @@ extension ReplicaHost {
       certificates.check()
       trust.machines.refreshIfOld()
       shareLastSecond()
-      displaceDisconnectedReads()
+      reads.displaceDisconnected(for: self)
       releaseReplacedState()
     }
     frameHook?.beat(at: latestTime / 1_000_000)
     guard let running else { return }
-    appliedNote?.update(to: running.driver.lastApplied, at: latestTime / 1_000_000)
+    machineRunner.recordApplied(running, at: latestTime / 1_000_000)
     schemas?.note(running.driver.configuration)
     health.standbys.measure(running)
     heartbeats.noteOwnRoom()

@@ -22,7 +22,7 @@ extension ReplicaHost {
   func whenSafeToStop(_ done: @escaping @Sendable () -> Void) {
     loop.preconditionOnLoop()
     guard safeStop.canBegin else { return done() }
-    cluster.isStopping = true
+    membership.noteStopping()
     safeStop.begin(status: { [weak self] in self?.status }, then: done)
   }
 
@@ -36,7 +36,7 @@ extension ReplicaHost {
       shutdown.keeperDeadline = min(shutdown.keeperDeadline, loop.milliseconds + patience)
     }
     guard shutdown.drain(until: loop.milliseconds + patience) else { return }
-    cluster.isStopping = true
+    membership.noteStopping()
     noticeReadiness()
     _ = withDriver {
       $0.prepareToStop()
@@ -52,9 +52,17 @@ extension ReplicaHost {
     stopGracefully(within: milliseconds) { handler.open()?() }
     if !awaitsMachine {
       shutdown.watch(from: milliseconds.asTimeout + 1_000, on: loop) { [weak self] in
-        if let self, isStopped, isMachineBusy || longReads.count > 0 { handler.open()?() }
+        if let self, isStopped, isMachineBusy || reads.longQueryCount > 0 { handler.open()?() }
       }
     }
+  }
+
+  /// Removes this node from its cluster, then stops it. After a timeout, stops it in any case.
+  func leave(then done: @escaping @Sendable () -> Void) {
+    loop.preconditionOnLoop()
+    guard shutdown.whenLeft == nil, !shutdown.hasBegun else { return stopGracefully(then: done) }
+    shutdown.whenLeft = done
+    withCluster { $0.leave() }
   }
 
   private func drain() {
@@ -77,11 +85,11 @@ extension ReplicaHost {
     guard !isStopped else { return }
     shutdown.stop()
     flushAlarm.stop()
-    clusterAlarm.stop()
+    membership.stop()
     heartbeats.stop()
     space.stop()
     snapshots.stop()
-    appliedNote = nil
+    machineRunner.stop()
     noticeReadiness()
     noticeLeadership()
     // A state that failed, or whose disk did, isn't worth keeping because the log has everything. A state
@@ -104,8 +112,8 @@ extension ReplicaHost {
 
   /// Closes the store as soon as no command, query or fetch uses it any more.
   private func close(writing state: MachineState?, saving snapshot: DiskQueue.LastSnapshot?) {
-    guard !isMachineBusy, longReads.count == 0 else {
-      return awaitingMachine.append { [self] in close(writing: state, saving: snapshot) }
+    guard !isMachineBusy, reads.longQueryCount == 0 else {
+      return machineRunner.awaitNotice { [self] in close(writing: state, saving: snapshot) }
     }
     guard readAhead.pool.stop(orElse: { [self] in close(writing: state, saving: snapshot) }) else { return }
     disk.close(writing: state, saving: snapshot) { [self] in

@@ -5,8 +5,8 @@ import RaftSystem
 import RaftTransport
 
 /// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. Every other concern is
-/// a part with private state, which reaches the host only through the ``HostComponentContext``. Only ``machine`` and the waiting
-/// callers know the type of the state machine.
+/// a part with private state, which reaches the host through the ``HostComponentContext``, or gets it as an argument. Only
+/// ``machine`` and the waiting callers know the type of the state machine. The extensions have no state, and route events to the parts.
 ///
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
@@ -15,20 +15,13 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
 
   let loop: EventLoop
   let options: ReplicaOptions
-  var applyClock = ApplyCPUTimer()
   let address: String
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
   let observers = ReplicaObservers()
-  /// The cluster's membership and its changes.
-  var cluster: ClusterMembership
   let disk: DiskQueue
-  var appliedNote: AppliedIndexRecorder?
   let measurements = ReplicaMetricsStorage()
   let activity = StatusPageHistory()
-  /// The file that records the other members; nil if none was configured.
-  let memberFile: DisklessNodeMembershipFile?
-  let clusterAlarm = ReusableTimer()
   /// The progress of reapplying the log after a restart; nil once that is done.
   var replay: LogReplayProgress? { didSet { noticeAvailability() } }
   private(set) var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
@@ -47,8 +40,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let shutdown = ReplicaShutdown()
   let space: DiskSpaceMonitor
   let memory: ReplicaMemoryAccount
-  /// The lowest ``FeatureLevel`` at which a command can run that is proposed now.
-  var committedLevel = FeatureLevel.lowestServed
   var dataPolicy = ReportedMaxmemorySettings()
   var isTestingBackups = false
 
@@ -58,15 +49,8 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
 
   /// The callers waiting for a write, by ticket.
   var writers = RequestTicketTable<WriteWaiter>()
-  /// The callers waiting for a read, by ticket.
-  var readers = RequestTicketTable<PendingRead>()
   let readAhead: PrefetchState
   let machine: any AnyMachineAdapter
-  /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
-  var isMachineBusy = false
-  /// Whether the last flush has left the committed entries for the next one.
-  var isApplyingPutOff = false
-  var awaitingMachine: [() -> Void] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []
   private(set) var isFlushScheduled = false
@@ -92,11 +76,13 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let duplicates: DuplicateNodeDetector
   let forks: ForkShell
   let frameHook: (any PeerFrameHook)?
-  let longReads: BackgroundQueryRunner
+  let machineRunner: MachineRunner
   private let shedder: LowMemoryHandler
   let members: MemberAdministration
+  let membership: ClusterShell
   let prefetcher: Prefetcher
   let readiness: ReadinessTracker
+  let reads: ReadRunner
   let recorder: RecentActivityRecorder
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
@@ -111,6 +97,10 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     noticeVersion()
     return reporter.status(in: cluster, dataPolicy: dataPolicy, trust: trust)
   }
+  /// The cluster's membership. It is read in place, because every request looks at it.
+  var cluster: ClusterMembership { _read { yield membership.cluster } }
+  var identity: LocalIdentity { cluster.identity }
+  var isMachineBusy: Bool { machineRunner.isBusy }
   var isJoining: Bool { cluster.isJoining }
   var isStopped: Bool { shutdown.isStopped }
   var dataSize: ReplicaDataUsage { space.dataSize }
@@ -125,18 +115,18 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
     (self.loop, self.options, self.address) = (loop, options, address)
-    (self.machine, self.memberFile) = (machine, memberFile)
+    self.machine = machine
     self.report = { [observers, journal = activity.journal] in
       journal.add($0, at: loop.wallMilliseconds)
       report($0)
       observers.report($0)
       if $0 == .stopped { machine.endChanges() }
     }
-    appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedIndexRecorder(in: $0) } : nil
+    let appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedIndexRecorder(in: $0) } : nil
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     var random = random
     let boot = Self.bootNumber(on: loop, &random)
-    cluster = ClusterMembership(
+    let cluster = ClusterMembership(
       opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil, peers: peers,
       file: memberFile.map { ClusterMembership.MemberFileState(note: $0.note, isDamaged: $0.isDamaged) },
       options: options, seed: random.next())
@@ -156,7 +146,11 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     (diskTasks, duplicates) = (DiskTaskRunner(disk), DuplicateNodeDetector(context))
     forks = ForkShell(context) { [notable = observers.notable] in notable.send($0) }
     frameHook = PeerFrameLinks(context: context).makeHook(for: Machine.self)
-    longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
+    machineRunner = MachineRunner(
+      context, machine: machine, memory: memory, progress: progress, shutdown: shutdown,
+      appliedNote: appliedNote)
+    reads = ReadRunner(loop: loop, machineRunner: machineRunner, budget: memory.budget)
+    membership = ClusterShell(context, cluster: cluster, memberFile: memberFile)
     shedder = LowMemoryHandler(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)
     prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
@@ -191,7 +185,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
       self?.noteDelay(ofTimerAt: due)
       self?.flush()
     }
-    clusterAlarm.action = { [weak self] _ in self?.withCluster { _ in } }
   }
 
   /// Opens the port and starts looking for the peers.
@@ -204,23 +197,15 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     if options.operatorService != nil, !machine.hasShortcuts { measurements.measureCalls() }
     transport.delegate = self
     transport.whileArriving = { [weak self] in
-      if let self, cluster.isFellow($0.peer) { timeouts.note($0) }
+      if let self, membership.isFellow($0.peer) { timeouts.note($0) }
     }
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
     if let security { certificates.protect(by: security) }
-    cluster.hasKey = security != nil
+    membership.note(hasKey: security != nil)
     transport.setIdentity(cluster.identity)
     try transport.listen(on: endpoint)
-    if let memberFile, memberFile.isDamaged {
-      report(
-        .hintFailed(
-          reason:
-            "\(memberFile.path) is empty or damaged, so this node can only join a "
-            + "running cluster, not bootstrap one. Give it the address of a member in "
-            + "--peers. If no node has data left, remove the file and restart the node"))
-    }
-    withCluster { $0.start() }
+    membership.start(for: self)
     beat()
   }
 
@@ -323,6 +308,13 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     return input(&running.driver)
   }
 
+  @discardableResult
+  func withCluster<Value>(_ input: (inout ClusterMembership) -> Value) -> Value {
+    membership.run(for: self, input)
+  }
+
+  func whenMachineIsFree(_ handler: @escaping () -> Void) { machineRunner.whenFree(for: self, handler) }
+
   /// Passes the current time to the driver before a request. Requests in the same turn of the loop share one
   /// timestamp.
   func beginInput(_ running: DriverBox) {
@@ -369,16 +361,16 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     }
     guard flushDriver(running, usesMachine: usesMachine) else { return }
     schedule(at: running.driver.nextDeadline)
-    noticeStanding(running)
+    membership.noticeStanding(running, for: self)
     reportReplay()
     if running.driver.effects.hasReports { passOnReports(running) }
     if running.driver.hasReadActions, self.running === running {
-      carryOutReads(running, usesMachine: usesMachine)
+      reads.carryOut(running, usesMachine: usesMachine, for: self)
     }
     if running.driver.hasEnded { finishWrites(running, begunAt: begin) }
     if admission.hasWaiters { admission.admitWaiting() }
     if !isMachineBusy { noticeApplied() }
-    noticeMachine()
+    machineRunner.noticeFree()
     noticeReadiness()
     noticeLeadership()
   }
@@ -401,9 +393,9 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     repeat {
       repeat { running.driver.flushRequests() } while serveStore(running)
       guard self.running === running else { return false }
-      summarize(running)
+      machineRunner.summarize(running, for: self)
       if readAhead.isOn { prefetcher.fetchForEntries(running) }
-      hasApplied = usesMachine && applyCommitted(running)
+      hasApplied = usesMachine && machineRunner.applyCommitted(running, for: self)
       guard self.running === running else { return false }
       if hasApplied, running.driver.needsFurtherTurn() { scheduleFlush() }
       running.driver.endFlush()
@@ -489,8 +481,8 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     if let ended { finishWrites(ended, begunAt: latestTime) }
     frameHook?.driverDidEnd()
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
-      fail(read: ticket, error)
+      reads.fail(ticket, error, for: self)
     }
-    noticeMachine()
+    machineRunner.noticeFree()
   }
 }

@@ -41,7 +41,7 @@ final class QueueClock: @unchecked Sendable {
 
   private func look<Machine>(at replica: Replica<Machine>) {
     let host = replica.host
-    guard host.leadingTerm != nil, host.committedLevel >= FeatureLevel.ofQueues else { return }
+    guard host.leadingTerm != nil, host.membership.committedLevel >= FeatureLevel.ofQueues else { return }
     guard !isLooking else { return lookSoon() }
     isLooking = true
     let (now, time) = (replica.loop.milliseconds, replica.proposalTime)

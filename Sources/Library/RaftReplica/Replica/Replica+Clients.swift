@@ -18,7 +18,7 @@ extension Replica {
 
   /// Nil unless the node keeps its data in memory, and has a file for its members.
   package var loginRequirementFile: LoginRequirementFile? {
-    host.memberFile.map { LoginRequirementFile(path: $0.path + ".login") }
+    host.membership.memberFile.map { LoginRequirementFile(path: $0.path + ".login") }
   }
 
   /// Writes ``loginRequirementFile``, if there is one. Call this on ``loop``.

@@ -47,7 +47,7 @@ extension Replica {
 
   /// Whether committed entries wait for the end of an inline disk write.
   package var hasPostponedEntries: Bool {
-    guard host.isApplyingPutOff, let running = host.running else { return false }
+    guard host.machineRunner.isApplyingPutOff, let running = host.running else { return false }
     return running.driver.appliedIndex < running.driver.node.commitIndex
   }
 

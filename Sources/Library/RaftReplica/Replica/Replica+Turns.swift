@@ -12,7 +12,7 @@ extension Replica {
   package func didGather() { host.scheduleFlush() }
 
   /// The ``FeatureLevel`` that this node knows to be committed. A command that is proposed now runs at it or above it.
-  package var committedLevel: UInt8 { host.committedLevel }
+  package var committedLevel: UInt8 { host.membership.committedLevel }
 
   /// Whether a write that is proposed now leaves for a leader in this turn.
   package var canReachLeader: Bool { host.running?.driver.core.canAskForReads ?? false }
@@ -40,7 +40,7 @@ extension Replica {
 
   /// Notes that the client of a read has hung up. If the read is long, it now gives way to others.
   package func forsake(read ticket: UInt64) {
-    if host.readers[ticket] != nil { host.longReads.noteDisconnect(of: ticket) }
+    host.reads.noteDisconnect(of: ticket)
   }
 
   /// Returns whether a condition holds for the state that this node has applied; nil while the machine is busy or absent.
