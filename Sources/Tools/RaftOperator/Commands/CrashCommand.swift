@@ -87,27 +87,27 @@ struct CrashCommand: ParsableCommand {
     func send(_ decision: CrashedCommand.Decision) throws(NodeError) -> NodeReply {
       var request = NodeRequest("crash", [("action", decision.rawValue)])
       request.add("revision", revision)
-      let deadline = SystemClock.milliseconds + node.patience * 1_000
-      while true {
-        do { return try node.ask(request) } catch {
-          guard case .refused(let failure) = error else { throw error }
-          // Only a skip can come too early. Otherwise, the leader knows no such command, and waiting doesn't help.
-          if decision != .skip, failure.code == "waiting" { throw .senseless(failure.message) }
-          // A leader that can't apply tries to hand over, and takes no decision meanwhile.
-          guard failure.code == "busy", SystemClock.milliseconds < deadline else { throw error }
-          WaitNotice.pause(milliseconds: 100, for: "the leader to end its handover")
-        }
+      var answer: Result<NodeReply, NodeError>?
+      try MemberWaitOptions.wait(for: "the leader took no decision", within: node.patience) {
+        // Any other failure ends the wait, because the decision may have been taken.
+        answer = Result { () throws(NodeError) in try node.ask(request) }
+        // A leader that can't apply tries to hand over, and takes no decision meanwhile.
+        guard case .failure(.refused(let failure))? = answer, failure.code == "busy" else { return nil }
+        return failure.message
       }
+      guard let answer else { preconditionFailure("a wait runs its step at least once") }
+      // Only a skip can come too early. Otherwise, the leader knows no such command, and waiting doesn't help.
+      if case .failure(.refused(let failure)) = answer, decision != .skip, failure.code == "waiting" {
+        throw .senseless(failure.message)
+      }
+      return try answer.get()
     }
 
     /// Asks until the command is as expected. Nodes may restart meanwhile, because the next command can crash them too.
     func wait(until goal: String, _ isReached: (CrashedCommand?) -> Bool) throws(NodeError) {
-      let deadline = SystemClock.milliseconds + node.patience * 1_000
-      while (try? isReached(command())) != true {
-        guard SystemClock.milliseconds < deadline else {
-          throw .notInTime("it is unknown after \(node.patience) s whether \(goal); see raftnode status")
-        }
-        WaitNotice.pause(milliseconds: 100, for: "the nodes to report that \(goal)")
+      try MemberWaitOptions.wait(for: "the outcome was not confirmed", within: node.patience) {
+        (try? isReached(command())) == true
+          ? nil : "the nodes have not reported that \(goal); see raftnode status"
       }
     }
   }

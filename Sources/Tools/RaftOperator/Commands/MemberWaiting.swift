@@ -35,11 +35,18 @@ struct MemberWaitOptions: ParsableArguments {
   ///
   /// - Parameter step: Returns nil if it is done, or else what it is waiting for.
   func wait(for goal: String, _ step: () throws(NodeError) -> String?) throws(NodeError) {
-    let deadline = SystemClock.milliseconds + patience * 1_000
+    try Self.wait(for: goal, within: patience, step)
+  }
+
+  /// The same for a command with other options.
+  static func wait(for goal: String, within seconds: Int, _ step: () throws(NodeError) -> String?)
+    throws(NodeError)
+  {
+    let deadline = SystemClock.milliseconds + seconds * 1_000
     let line = ProgressLine()
     defer { line.end() }
     var told: String?
-    while let reason = try Self.reasonToWait(step, hasBegun: told != nil) {
+    while let reason = try reasonToWait(step, hasBegun: told != nil) {
       // If only the numbers differ, the progress line shows them.
       if reason.filter({ !$0.isNumber }) != told?.filter({ !$0.isNumber }) {
         line.end()
@@ -49,7 +56,7 @@ struct MemberWaitOptions: ParsableArguments {
       line.tell(reason)
       guard SystemClock.milliseconds < deadline else {
         line.end()
-        throw .notInTime("\(goal) within \(patience) s: \(reason)")
+        throw .notInTime("\(goal) within \(seconds) s: \(reason)")
       }
       usleep(200_000)
     }
