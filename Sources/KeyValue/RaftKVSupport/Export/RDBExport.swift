@@ -8,26 +8,21 @@ import RaftText
 
 /// Turns a snapshot into a file that Redis loads.
 package struct RDBExport {
-  package private(set) var keys = 0
+  package var keys: Int { policy.keys }
   /// The number of those keys that are JSON documents, which only a Redis with that module loads.
-  package private(set) var documents = 0
+  package var documents: Int { policy.documents }
   package let functions: ExportedLibraries
   /// The namespaces that have no number, and so no place in the file, with their numbers of keys.
   package private(set) var otherNamespaces: [(name: Bytes, keys: Int)] = []
   /// The first stream that only earlier or only later servers can read.
   package private(set) var disputedStream: RDBKey?
-  /// The number of Bloom filters, for which Redis has no type.
-  private var filters = 0
-  /// The number of hashes that are in the file without the expiry times of their fields.
-  private var expiringHashes = 0
+  private var policy: RDBExportPolicy
 
   package var libraries: Int { functions.texts.count }
-  /// The number of streams that lack their released entries or producers.
-  private var reducedStreams = 0
   /// The number of keys and libraries that the file lacks, whole or in part.
   package var omissions: Int { omittedKeys + functions.omissions }
   private var omittedKeys: Int {
-    otherNamespaces.reduce(filters + expiringHashes + reducedStreams) { $0 + $1.keys }
+    otherNamespaces.reduce(policy.omissions) { $0 + $1.keys }
   }
 
   /// Writes the file.
@@ -45,6 +40,7 @@ package struct RDBExport {
     omit: (RDBKey, String) -> Void = { _, _ in },
     output: @escaping (Bytes) throws -> Void
   ) throws {
+    policy = RDBExportPolicy(hasDocuments: hasDocuments, hasWholeStreams: hasWholeStreams)
     functions = try ExportedLibraries(in: records, only: only)
     var failure: (any Error)?
     let writer = RDBWriter { piece in
@@ -66,41 +62,29 @@ package struct RDBExport {
       else {
         return count(in: namespace)
       }
-      guard let kind = RDBValueEncoder.kind(of: value) else {
-        filters += 1
-        return omit(RDBKey(key, in: UInt64(database)), "it is a Bloom filter")
-      }
-      if RDBValueEncoder.losesExpiries(value) {
-        expiringHashes += 1
-        omit(RDBKey(key, in: UInt64(database)), "only the expiry times of its fields are missing")
-      }
-      let isNewer = try RDBValueEncoder.needsWholeStream(value, in: namespace, scan: Self.scan(of: records))
-      if isNewer, !hasWholeStreams {
-        reducedStreams += 1
-        omit(RDBKey(key, in: UInt64(database)), RDBStreamValueWriter.omission)
-      }
+      let content = try content(of: value, in: namespace, from: records)
+      let form = policy.admit(content) { omit(RDBKey(key, in: UInt64(database)), $0) }
+      guard form != .omitted, let kind = RDBValueEncoder.kind(of: value) else { return }
       if database != selected { writer.select(database: database) }
       selected = database
-      keys += 1
-      var work = JSONWork()
-      let isDocument = try hasDocuments && RDBValueEncoder.isDocument(value, &work)
+      let isDocument = content == .document && form == .whole
       writer.begin(
         isDocument ? .module : kind, key: key, expiry: value.expiry.map(offset.date),
-        isWholeStream: isNewer && hasWholeStreams)
-      documents += isDocument ? 1 : 0
+        isWholeStream: content == .newerStream && form == .whole)
       guard !isDocument else { return writer.write(document: value.payload) }
       try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
       if writer.hasDisputedLength { disputedStream = disputedStream ?? RDBKey(key, in: UInt64(database)) }
     }
-    // Redis logs a note whose name starts with a percent sign.
-    if omissions > 0 { writer.write(note: "%left-out", "\(omissionText); raftnode export names them") }
-    writer.finishFile()
+    RDBExportPolicy.finish(writer, lackingKeys: omittedKeys, libraries: functions.omissions)
     if let failure { throw failure }
   }
 
   /// The kinds of data that the file lacks, in words.
   package var omittedKinds: String {
     let names = otherNamespaces.prefix(3).map { $0.name.quotedName }.joined(separator: ", ")
+    let (filters, expiringHashes, reducedStreams) = (
+      policy.filters, policy.expiringHashes, policy.reducedStreams
+    )
     let named = otherNamespaces.count
     let kinds: [(count: Int, text: String)] = [
       (named, "\(TextFormatting.count(named, "named namespace")) (\(names)\(named > 3 ? ", ..." : ""))"),
@@ -115,9 +99,17 @@ package struct RDBExport {
     return TextFormatting.list(kinds.filter { $0.count > 0 }.map(\.text))
   }
 
-  private var omissionText: String {
-    let keys = "\(omittedKeys) keys, whole or in part"
-    return functions.omissions == 0 ? keys : "\(keys), and \(functions.omissions) libraries"
+  private func content(of value: StoredValue, in namespace: Bytes, from records: IndexedSnapshotFile) throws
+    -> RDBExportPolicy.Content
+  {
+    guard RDBValueEncoder.kind(of: value) != nil else { return .bloomFilter }
+    if RDBValueEncoder.losesExpiries(value) { return .expiringHash }
+    if try RDBValueEncoder.needsWholeStream(value, in: namespace, scan: Self.scan(of: records)) {
+      return .newerStream
+    }
+    var work = JSONWork()
+    // Recognizing a document takes a pass over its text.
+    return try policy.hasDocuments && RDBValueEncoder.isDocument(value, &work) ? .document : .ordinary
   }
 
   private static func clock(in records: IndexedSnapshotFile) throws -> (

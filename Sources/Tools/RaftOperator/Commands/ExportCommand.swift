@@ -61,12 +61,14 @@ struct ExportCommand: OperatorCommand {
     }
     if let owned = try node.ownedNamespace() {
       let export = OwnerExport(
-        hasDocuments: !jsonAsStrings, hasWholeStreams: wholeStreams, omit: { omit("\($0.title): \($1)") },
+        RDBExportPolicy(hasDocuments: !jsonAsStrings, hasWholeStreams: wholeStreams),
+        omit: { omit("\($0.title): \($1)") },
         output: output)
       try run(export, asOwnerOf: owned)
       try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
       line.end()
-      return try conclude((export.keys, export.documents, export.libraries, export.omissions), bytes: bytes)
+      return try conclude(
+        (export.policy.keys, export.policy.documents, export.libraries, export.omissions), bytes: bytes)
     }
     try checkOwners(of: only, on: line)
     let export = try RDBExport(

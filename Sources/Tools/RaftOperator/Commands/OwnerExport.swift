@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKVClient
 import RaftKVMachine
+import RaftKVSupport
 import RaftRDB
 
 /// Writes the keys and functions of an owner's namespace as a file that Redis loads.
@@ -10,27 +11,25 @@ import RaftRDB
 ///
 /// `@unchecked Sendable`: one task uses it, while its creator waits.
 final class OwnerExport: @unchecked Sendable {
-  private(set) var keys = 0
-  private(set) var documents = 0
+  private(set) var policy: RDBExportPolicy
   private(set) var libraries = 0
-  private(set) var omissions = 0
+  /// The number of keys that the owner's commands can't read.
+  private var refusals = 0
 
   /// The number of values that are read at a time.
   private static let batchCount = 32
 
-  private let hasDocuments: Bool
-  private let hasWholeStreams: Bool
   private let omit: (RDBKey, String) -> Void
   private let output: (Bytes) throws -> Void
 
   init(
-    hasDocuments: Bool, hasWholeStreams: Bool, omit: @escaping (RDBKey, String) -> Void,
+    _ policy: RDBExportPolicy, omit: @escaping (RDBKey, String) -> Void,
     output: @escaping (Bytes) throws -> Void
   ) {
-    (self.hasDocuments, self.hasWholeStreams, self.omit, self.output) = (
-      hasDocuments, hasWholeStreams, omit, output
-    )
+    (self.policy, self.omit, self.output) = (policy, omit, output)
   }
+
+  var omissions: Int { policy.omissions + refusals }
 
   func run(on store: KeyValueStore) async throws {
     var failure: (any Error)?
@@ -43,15 +42,13 @@ final class OwnerExport: @unchecked Sendable {
       libraries += 1
     }
     writer.select(database: 0)
-    // SCAN may name a key twice, and Redis refuses a file that does.
-    var (cursor, seen) = ("0", Set<Bytes>())
+    var cursor = "0"
+    var last: Bytes?
     repeat {
       let page = Self.items(try await store.command(["SCAN", cursor, "COUNT", "1000"]))
       guard page.count == 2, case .bulk(let next) = page[0] else { throw NodeError.unreadable("the node") }
       cursor = String(decoding: next, as: UTF8.self)
-      var names = Self.items(page[1]).compactMap { reply -> Bytes? in
-        if case .bulk(let name) = reply, seen.insert(name).inserted { name } else { nil }
-      }[...]
+      var names = Self.newNames(in: Self.items(page[1]), after: &last)[...]
       while !names.isEmpty {
         for entry in try await Self.read(Array(names.prefix(Self.batchCount)), from: store) {
           try write(entry, to: writer)
@@ -60,11 +57,19 @@ final class OwnerExport: @unchecked Sendable {
         names = names.dropFirst(Self.batchCount)
       }
     } while cursor != "0"
-    if omissions > 0 {
-      writer.write(note: "%left-out", "\(omissions) keys, whole or in part; raftnode export names them")
-    }
-    writer.finishFile()
+    RDBExportPolicy.finish(writer, lackingKeys: omissions)
     if let failure { throw failure }
+  }
+
+  /// Returns the names in a page that no earlier page had, because Redis refuses a file that has a key twice. SCAN returns
+  /// keys in byte order, and repeats some only by going back, so the greatest name so far is enough to tell.
+  static func newNames(in page: [Reply], after last: inout Bytes?) -> [Bytes] {
+    var names: [Bytes] = []
+    for case .bulk(let name) in page where last?.lexicographicallyPrecedes(name) ?? true {
+      names.append(name)
+      last = name
+    }
+    return names
   }
 
   private struct Entry: Sendable {
@@ -99,38 +104,42 @@ final class OwnerExport: @unchecked Sendable {
   }
 
   private func write(_ entry: Entry, to writer: RDBWriter) throws {
-    func leaveOut(_ reason: String) {
-      omissions += 1
-      omit(RDBKey(entry.name, in: 0), reason)
+    func leaveOut(_ reason: String) { omit(RDBKey(entry.name, in: 0), reason) }
+    if let refusal = entry.refusal {
+      refusals += 1
+      return leaveOut(refusal)
     }
-    if let refusal = entry.refusal { return leaveOut(refusal) }
     guard let bytes = entry.dump else { return }
-    if let fields = ExpiringHashDump.items(of: bytes) {
-      leaveOut("only the expiry times of its fields are missing")
+    let (fields, dump) = (ExpiringHashDump.items(of: bytes), RDBDump(bytes))
+    let content = fields == nil ? Self.content(of: dump) : .expiringHash
+    let form = policy.admit(content, omit: leaveOut)
+    if let fields {
       writer.begin(.hash, key: entry.name, expiry: entry.expiry)
       writer.write(length: UInt64(fields.count))
       for case .field(let field, let value, _) in fields {
         writer.write(field)
         writer.write(value)
       }
+      return
+    }
+    guard form != .omitted, let dump else { return }
+    if form == .whole, dump.kind != .string {
+      writer.write(dump: bytes, key: entry.name, expiry: entry.expiry)
+    } else if content == .newerStream {
+      writer.begin(.stream, key: entry.name, expiry: entry.expiry)
+      try RDBStreamValueWriter.copy(dump, to: writer)
     } else {
-      guard let dump = RDBDump(bytes), let kind = dump.kind else { return leaveOut("it is a Bloom filter") }
-      if kind == .string || kind == .module && !hasDocuments {
-        writer.begin(.string, key: entry.name, expiry: entry.expiry)
-        try dump.read { item in
-          if case .string(let text) = item { writer.write(text) }
-          if case .document(let text) = item { writer.write(text) }
-        }
-      } else if dump.isWholeStream, !hasWholeStreams {
-        leaveOut(RDBStreamValueWriter.omission)
-        writer.begin(.stream, key: entry.name, expiry: entry.expiry)
-        try RDBStreamValueWriter.copy(dump, to: writer)
-      } else {
-        writer.write(dump: bytes, key: entry.name, expiry: entry.expiry)
-        if kind == .module { documents += 1 }
+      writer.begin(.string, key: entry.name, expiry: entry.expiry)
+      try dump.read { item in
+        if case .string(let text) = item { writer.write(text) }
+        if case .document(let text) = item { writer.write(text) }
       }
     }
-    keys += 1
+  }
+
+  private static func content(of dump: RDBDump?) -> RDBExportPolicy.Content {
+    guard let dump, let kind = dump.kind else { return .bloomFilter }
+    return kind == .module ? .document : dump.isWholeStream ? .newerStream : .ordinary
   }
 
   private static func items(_ reply: Reply) -> [Reply] {
