@@ -114,8 +114,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     memberFile: DisklessNodeMembershipFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop,
     report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
-    (self.loop, self.options, self.address) = (loop, options, address)
-    self.machine = machine
+    (self.loop, self.options, self.address, self.machine) = (loop, options, address, machine)
     self.report = { [observers, journal = activity.journal] in
       journal.add($0, at: loop.wallMilliseconds)
       report($0)
@@ -125,11 +124,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     let appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedIndexRecorder(in: $0) } : nil
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     var random = random
-    let boot = Self.bootNumber(on: loop, &random)
-    let cluster = ClusterMembership(
-      opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil, peers: peers,
-      file: memberFile.map { ClusterMembership.MemberFileState(note: $0.note, isDamaged: $0.isDamaged) },
-      options: options, seed: random.next())
+    let cluster = Self.makeCluster(opened, peers: peers, file: memberFile, options, on: loop, &random)
     transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
     readAhead = PrefetchState(beside: loop)
     memory = ReplicaMemoryAccount(on: loop)
@@ -174,9 +169,17 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     attachParts()
   }
 
-  /// Two lives of a real node must differ, even with a fixed seed.
-  private static func bootNumber(on loop: EventLoop, _ random: inout RandomSource) -> UInt64 {
-    loop.world == nil ? .random(in: 0 ... .max) : random.next()
+  private static func makeCluster<Machine>(
+    _ opened: OpenedStore<Machine>, peers: [String], file: DisklessNodeMembershipFile?,
+    _ options: ReplicaOptions,
+    on loop: EventLoop, _ random: inout RandomSource
+  ) -> ClusterMembership {
+    // Two lives of a real node must differ, even with a fixed seed.
+    let boot: UInt64 = loop.world == nil ? .random(in: 0 ... .max) : random.next()
+    return ClusterMembership(
+      opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil, peers: peers,
+      file: file.map { ClusterMembership.MemberFileState(note: $0.note, isDamaged: $0.isDamaged) },
+      options: options, seed: random.next())
   }
 
   private func attachParts() {
