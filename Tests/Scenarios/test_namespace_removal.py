@@ -164,7 +164,8 @@ def test_an_import_brings_a_removed_namespace_back(teams: Teams, way: str) -> No
 
 
 def test_the_manual_brings_a_namespace_back_with_the_user_default(teams: Teams) -> None:
-    text = (Path(__file__).parents[2] / "Docs/operating/accidents.md").read_text().split("## Bring a namespace back")[1]
+    page = Path(__file__).parents[2] / "Docs/operating/point-in-time-recovery.md"
+    text = page.read_text().split("## Bring a namespace back")[1]
     find, undo = re.findall(r"(?m)^raftnode (.*)", text.split("```")[1])
     ((check, expected),) = re.findall(r"(?m)^Check: `raftnode (.*?)` prints `(.*?)`", text)
     teams.start_archive()

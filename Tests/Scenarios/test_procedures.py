@@ -304,7 +304,7 @@ def test_point_in_time_recovery_and_restore(operator: Operator) -> None:
     operator.run(f"raftnode backup schedule {operator.bucket.as_uri()} --log-lag 1s")
     operator.run("raftnode put shape round; raftnode delete color; raftnode put shape wrong")
     operator.await_output("raftnode history color", "delete")
-    operator.read("accidents.md", "Restore to a point in time")
+    operator.read("point-in-time-recovery.md", "Restore to a point in time")
     (revision,) = re.findall(r"(?m)^\S+ +(\d+) .* delete .* color$", operator.follow(2, 3))
     operator.text = re.sub(r"--before \d+", f"--before {revision}", operator.text)
     operator.follow(4)
