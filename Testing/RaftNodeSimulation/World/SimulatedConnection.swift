@@ -20,6 +20,11 @@ package final class SimulatedConnection {
     send(lines.flatMap { "\($0)\r\n".utf8 }, within: 15_000) { try $0.nextReply(version: 2) }
   }
 
+  /// Sends inline commands without letting time pass. ``call(_:)`` without any then returns their replies.
+  package func post(_ lines: String...) {
+    _ = lines.flatMap { "\($0)\r\n".utf8 }.withUnsafeBytes { socket.send($0) }
+  }
+
   func send<Value>(_ bytes: Bytes, within milliseconds: Int, read: (inout StrictReplyReader) throws -> Value?)
     -> Value?
   {

@@ -340,7 +340,7 @@ final class PipelineResultHandler {
 
 extension Reply {
   /// Whether the command hasn't run, because its namespace is frozen.
-  @inline(__always) fileprivate var isAboutFreeze: Bool {
+  @inline(__always) var isAboutFreeze: Bool {
     if case .error(let text) = self { CommandError(text).reasonOfMove != nil } else { false }
   }
 }

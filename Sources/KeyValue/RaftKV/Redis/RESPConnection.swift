@@ -18,6 +18,8 @@ package final class RESPConnection {
   private let reader: RESPRequestBuffer
   private let outputBytesMax: Int
   private var underway: PendingRESPOperationKind?
+  /// The keys that the transaction in progress watches.
+  private var watched: [WatchedKey] = []
   /// The memory use of a request that is in progress outside the pipeline, in bytes.
   private var operationBytes = 0
   /// Whether bytes have arrived since the node last began to confirm its users.
@@ -311,9 +313,15 @@ package final class RESPConnection {
 
   private func begin(_ group: PipelinedRequestGroup) -> RESPReplicaOperation {
     (underway, replies.group) = (.slots, group)
+    if group.work.isAlone { watched = exchange(&pipeline.watched, with: WatchedKeys()).keys }
+    return operation(of: group)
+  }
+
+  /// Returns the operation of the group in progress.
+  @inline(__always)
+  func operation(of group: PipelinedRequestGroup) -> RESPReplicaOperation {
     let calls = pipeline.calls(of: group)
     if group.work.isAlone {
-      let watched = exchange(&pipeline.watched, with: WatchedKeys()).keys
       return group.work.isWrite
         ? .transaction(calls, watched: watched) : .readTransaction(calls, watched: watched)
     }
@@ -358,6 +366,7 @@ package final class RESPConnection {
     switch endOperation() {
     case nil: return
     case .slots?:
+      if replies.group.work.isAlone { watched = [] }
       replies.waitStart = max(arrival, answerTime)
       replies.answer(result, sharedFrom: start, &tally)
     case .config(let change)?:

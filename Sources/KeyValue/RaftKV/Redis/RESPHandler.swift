@@ -371,7 +371,9 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
 
   /// Runs an operation. The handler stays alive until the answer arrives, which always happens.
   func carryOut(_ operation: RESPReplicaOperation) {
-    if isRetired, operation.runsCommands { return answered(.failure(.notExecuted(.stopping))) }
+    if isRetired, operation.runsCommands, client.group.work.mayWait || !clients.siteSwitch.isDraining {
+      return answered(.failure(.notExecuted(.stopping)))
+    }
     if awaitsProvision, operation.runsCommands { return carryOutOnceProvisioned(operation) }
     if tracking.isOn, let calls = client.cachedCalls {
       trackers.beginGroup(of: client.id, caching: calls)
@@ -423,6 +425,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
   ) {
     if Self.isPostponed(result), client.group.work.isWrite, !client.group.work.isAlone { return retryGroup() }
+    if holds(after: result, sharedFrom: start) { return endAsking() }
     endWait(in: state.traffic)
     if client.group.work.publishes, !isAwaitingDeliveries, awaitsDeliveries(before: result) { return }
     take(result, sharedFrom: start, at: end)

@@ -34,7 +34,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   var sentinelClients: [UInt64: SentinelPortHandler] = [:]
   private var isWatchingLeader = false
   private var isPollingMaster = false
-  private let siteSwitch = SiteSwitchDisconnector()
+  let siteSwitch = SiteSwitchDisconnector()
   private var deliveries: PubSubDeliveryHistory?
   /// The edition of the users that ``servers`` and the connections were last compared with.
   private var usersEdition = 0

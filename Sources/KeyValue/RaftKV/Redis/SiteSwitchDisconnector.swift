@@ -8,7 +8,12 @@ import RaftTransport
 final class SiteSwitchDisconnector: @unchecked Sendable {
   /// The time in which a connection that may be a Cluster client's closes only at its next command, in milliseconds.
   private static var clusterClientMilliseconds: UInt64 { 5_000 }
+  /// The time in which a client may record an element that it has popped, in milliseconds.
+  private static var recordMilliseconds: UInt64 { 1_000 }
 
+  /// Whether the retired connections still run all but blocking commands. Counter-example to closing them at once: Celery's pop ends
+  /// with the switch, and it can't record the job on its other connection. It then forgets the job.
+  private(set) var isDraining = false
   /// Whether the last known leader was in this node's site.
   private var wasActive = false
 
@@ -26,11 +31,30 @@ final class SiteSwitchDisconnector: @unchecked Sendable {
     for handler in clients.all
     where !handler.client.state.session.isOfKeyValueStore && !handler.client.state.wantsFile {
       handler.isRetired = true
-      if handler.awaitsChanges { handler.dismiss(because: "another site has become active") }
+    }
+    disconnect(clients, in: mode, on: replica.loop)
+  }
+
+  private func disconnect(_ clients: SharedRedisClientState, in mode: AdvertisedRedisMode, on loop: EventLoop)
+  {
+    isDraining = clients.all.contains { handler in
+      let client = handler.client
+      let hasPopped = !client.isWaiting && loop.milliseconds < client.answerTime + Self.recordMilliseconds
+      return handler.isRetired && !handler.isOver && client.group.work.mayWait
+        && (client.isUnderway || hasPopped)
+    }
+    guard !isDraining else {
+      loop.schedule(after: Self.recordMilliseconds / 10) { [self, weak clients] in
+        if let clients { disconnect(clients, in: mode, on: loop) }
+      }
+      return
+    }
+    for handler in clients.all where handler.isRetired && handler.awaitsChanges {
+      handler.dismiss(because: "another site has become active")
     }
     // A Cluster client reopens an idle connection at the same address. It looks for the master only after a command has failed.
     guard mode != .cluster else { return }
-    replica.loop.schedule(after: mode.hasSlots ? Self.clusterClientMilliseconds : 0) { [weak clients] in
+    loop.schedule(after: mode.hasSlots ? Self.clusterClientMilliseconds : 0) { [weak clients] in
       for handler in clients?.all ?? [] where handler.isRetired && handler.isIdle {
         handler.end(telling: [], .siteSwitch)
       }

@@ -334,9 +334,6 @@ struct PendingClientWrites: Sendable {
     end(in: batches.indices) { isCancelled($0.ticket) }
   }
 
-  /// Ends all writes.
-  mutating func endAll() -> [AbandonedWrite] { end(in: batches.indices) { _ in true } }
-
   /// Ends the writes that have been sent.
   mutating func endSent() -> [AbandonedWrite] { end(in: 0..<sentCount) { _ in true } }
 

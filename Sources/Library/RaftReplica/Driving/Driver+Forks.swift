@@ -15,10 +15,15 @@ extension Driver {
   /// - Parameter isLeaving: Whether the node must no longer follow the leader that it knows.
   mutating func follow(_ standing: ForkStanding, isLeaving: Bool) {
     if isLeaving { core.node.leaveCluster(into: &core.outputs) }
-    // The parent goes on, and may have run the writes that it got. And the indexes that it gave to reads mean nothing in the child.
-    if isLeaving, standing.latest.isSplit { core.endClientRequests(with: .leaderChanged) }
-    // A write that the parent may have run must not run here too, or the list of lost writes would have one that is kept.
-    if isLeaving { core.endSentWrites(with: .leaderChanged) }
+    // The indexes that the parent gave to reads mean nothing in the child.
+    if isLeaving, standing.latest.isSplit { core.endUnsentRequests(with: .leaderChanged) }
+    // A write that the parent may have run must not run here too, or the list of lost writes would have one that is kept. But the
+    // child of a split gets all entries up to the freeze, and so the outcomes of those that have changed the moving data.
+    if isLeaving, standing.latest.isSplit, standing.phase != .fenced {
+      core.hasWritesAtParent = core.writes.hasSent
+    } else if isLeaving {
+      core.endSentWrites(with: .leaderChanged)
+    }
     guard standing.phase == .fenced else {
       core.node.forkChild = standing.latest.provisionalChild
       return

@@ -98,6 +98,10 @@ extension DriverCore {
   /// batches.
   mutating func sendWrites() {
     appendHeld()
+    if hasWritesAtParent, lastApplied.term > writes.term {
+      hasWritesAtParent = false
+      endSentWrites(with: .leaderChanged)
+    }
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
     if !largeWrites.isEmpty { feedLargeWrite() }
     suspectLoss()
@@ -384,7 +388,13 @@ extension DriverCore {
 
   /// Completes all writes and reads.
   mutating func endClientRequests(with reason: ReplicaError.Reason) {
-    end(writes.endAll(), with: reason)
+    endSentWrites(with: reason)
+    endUnsentRequests(with: reason)
+  }
+
+  /// Completes the writes that no leader has got, and all reads.
+  mutating func endUnsentRequests(with reason: ReplicaError.Reason) {
+    end(writes.endWaiting(), with: reason)
     endLarge(with: reason) { _ in true }
     withdrawWaitingRequests(of: nil, as: reason)
     for ticket in reads.takeAll() { readQueue.fail(ticket, reason) }

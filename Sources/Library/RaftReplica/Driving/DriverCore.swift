@@ -38,6 +38,8 @@ struct DriverCore: Sendable {
   var resend = ResendTimer()
   /// The batches received from other nodes while this one leads.
   var intake = ForwardedBatchTracker()
+  /// Whether the sent writes went to the cluster that this node has split off from. They are never sent again.
+  var hasWritesAtParent = false
   var memberChanges = PendingMembershipChanges()
   /// Whether there are new entries that haven't been sent to the followers yet.
   var hasAppended = false
