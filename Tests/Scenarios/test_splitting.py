@@ -105,6 +105,8 @@ def test_no_client_finds_a_closed_namespace_empty(pair):
         for client in (blocked, consumer):
             client.insist("SELECT", 2)
             client.send([["BLPOP", "jobs", 0]])
+        for node in (main, queue):
+            eventually("the client waits", lambda at=node: "blocked_clients:1" in call(at, 0, "INFO", "clients"))
         insist(main, *SPLIT, "--ignore-clients")
         assert json.loads(watcher.read_line())["error"]["code"] == "namespace_closed"
         with pytest.raises(ConnectionError):
@@ -196,10 +198,11 @@ def test_each_cluster_backs_up_its_own_data_and_no_restore_reopens_the_rest(pair
 
 
 def test_a_forced_abandonment_asks_first_and_closes_again_on_contact(raftnode):
-    # The link is so long that the old cluster can't learn of the commit before it is cut.
-    with TwoSites(raftnode, 300) as sites:
+    with TwoSites(raftnode) as sites:
         main, west = sites.leader, sites.sites["west"]
         call(main, 2, "SET", "color", "red")
+        # Only the handshake of a new connection can show the commit to the old cluster.
+        sites.link.holds_new = True
         request = {"type": "site", "action": "split", "site": "west", "namespaces": ["2"]}
         with main.json() as client:
             eventually("the split begins", lambda: client.ask(request)["data"])
@@ -214,6 +217,6 @@ def test_a_forced_abandonment_asks_first_and_closes_again_on_contact(raftnode):
         assert unasked.returncode == 64 and "may have split off" in unasked.stdout
         insist(main, "site", "split", "west", "--abandon", "--force", "--yes")
         assert call(main, 2, "SET", "color", "green") == "OK"
-        sites.link.is_cut = False
+        sites.link.mend()
         await_color(main, 2, "CLOSED")
         assert "split_contested" in troubles(main) and "keys: 1" in insist(main, "namespaces", "show", "2")

@@ -42,16 +42,19 @@ def lose_and_regain(sites: TwoSites, *, is_partition: bool) -> FailoverResult:
     """Fails if a write is lost without being reported, or if the sites don't become one sound cluster again."""
     main, west = sites.sites["main"], sites.sites["west"]
     with ExitStack() as stack:
+        # The busy worker may have a write in doubt when its node is fenced, and would then exit.
+        sites.insist("config", "set", "outage-replies", "loading")
         queue = JobQueue("celery", 1, sites)
         stack.callback(queue.end)
         client = sentinel_writer("numbers", sites.nodes)
         client.start()
         stack.callback(client.end)
-        counts: list[Callable[[], int]] = [client.acknowledged.__len__, lambda: len(queue.done)]
+        counts: list[Callable[[], int]] = [client.acknowledged.__len__, queue.progress]
         await_progress(counts, 5)
 
         sites.link.is_cut = True
-        await_progress(counts[:1], 5)
+        # If Celery's pop is the last of its writes to reach the standby, its record must be among the lost ones.
+        await_progress(counts, 5)
         for node in [] if is_partition else main:
             node.kill()
         began = time.monotonic()

@@ -76,6 +76,11 @@ def disk_bytes(nodes: list[Node]) -> int:
     return max(sum(node.file_sizes().values()) for node in nodes)
 
 
+def serves_celery(node: Node) -> bool:
+    with node.redis() as client:
+        return b"cmdstat_brpop" in client.insist("INFO", "commandstats").text
+
+
 def kill_a_leader_halfway(sites: TwoSites, site: str) -> None:
     """Kills the old leader once it has frozen the queue, or the new one once it is elected, and starts it again."""
 
@@ -84,6 +89,10 @@ def kill_a_leader_halfway(sites: TwoSites, site: str) -> None:
         return next((node for node, each in statuses if each["role"] == "leader" and "split" in each), None)
 
     victim = eventually("the split is halfway", halfway)
+    # As with Redis, Celery loses a job if its own node dies between the pop and the record of that job.
+    if serves_celery(victim):
+        victim = next(node for node in sites.sites[site] if node is not victim)
+        eventually("another node leads", lambda: sites.operate("transfer", victim.address, at=victim).returncode == 0)
     victim.kill()
     victim.start()
 
@@ -95,8 +104,6 @@ def split_under_load(
     with ExitStack() as stack:
         sites = stack.enter_context(TwoSites(executable, 0, standby_options=["--announce-own-site"]))
         main, west = sites.sites["main"], sites.sites["west"]
-        # The busy worker may have a write in doubt when its site leaves.
-        sites.insist("config", "set", "outage-replies", "loading")
         fill(sites.leader, OTHER, other_megabytes)
         fill(sites.leader, QUEUE, queue_megabytes)
         sites.await_standby(seconds=600)
@@ -107,7 +114,7 @@ def split_under_load(
             client.start()
             stack.callback(client.end)
         counts: list[Callable[[], int]] = [writer.acknowledged.__len__, sessions.renewals.__len__]
-        counts.append(lambda: len(queue.done))
+        counts.append(queue.progress)
         await_progress(counts, 5)
         time.sleep(lead_seconds)
 

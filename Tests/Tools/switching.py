@@ -78,6 +78,7 @@ class JobQueue:
         self.folder.mkdir()
         for file in ("slow", "done"):
             (self.folder / file).touch()
+        self.release_jobs()
         environment = {
             **os.environ,
             "REDIS_URL": f"redis://mymaster/{database}",
@@ -99,8 +100,23 @@ class JobQueue:
         self.process.wait()
 
     @property
-    def done(self) -> set[str]:
-        return set((self.folder / "done").read_text().split())
+    def runs(self) -> list[str]:
+        return (self.folder / "done").read_text().split()
+
+    def release_jobs(self) -> None:
+        """Rations the second half of the backlog, so that it outlasts a trial however long the steps take."""
+        count = JOB_COUNTS[self.name]
+        (self.folder / "limit").write_text(str(max(count // 2, len(self.runs) + count // 25)))
+        (self.folder / "limit").replace(self.folder / "slow")
+
+    def progress(self) -> int:
+        """The number of runs. After a failover, those of some jobs are repeated."""
+        self.expect_running()
+        self.release_jobs()
+        return len(self.runs)
+
+    def expect_running(self) -> None:
+        assert self.process.poll() is None, f"{self.name} has exited: {(self.folder / 'log').read_text()[-2_000:]}"
 
     def finish(self, lost_count: int = 0) -> None:
         """Waits until each job has run, or is stored for another delivery, as Celery does with prefetched ones."""
@@ -108,11 +124,15 @@ class JobQueue:
         count = JOB_COUNTS[self.name] - lost_count
         with (self.nodes[0] if self.nodes else self.sites.leader).redis() as client:
             client.insist("SELECT", self.database)
-            eventually(
-                f"{self.name} has all its jobs",
-                lambda: len(self.done) + int(client.insist("HLEN", "unacked").text) >= count,
-            )
-        assert self.process.poll() is None, f"{self.name} has exited"
+
+            def kept() -> int:
+                self.expect_running()
+                return len(set(self.runs)) + int(client.insist("HLEN", "unacked").text)
+
+            # A backlog may take any time, but no single job does.
+            while (former := kept()) < count:
+                eventually(f"{self.name} has over {former} of its {count} jobs", lambda: kept() > former)
+        self.expect_running()
 
 
 def data_commands(sites: TwoSites, site: str) -> int:
@@ -141,7 +161,7 @@ def switch_and_return(sites: TwoSites, libraries: Sequence[str], rounds: int = 1
             client.start()
             stack.callback(client.end)
         counts: list[Callable[[], int]] = [client.acknowledged.__len__ for client in clients]
-        counts += [lambda queue=queue: len(queue.done) for queue in queues]
+        counts += [queue.progress for queue in queues]
         pauses: dict[str, list[float]] = {client.key: [] for client in clients}
         await_progress(counts, 5)
         for old, new in [("main", "west"), ("west", "main")] * rounds:

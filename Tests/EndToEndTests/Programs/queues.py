@@ -1,14 +1,15 @@
 """A job queue with its library's default settings: queues.py redis_py|celery|rq|bullmq work|COUNT
 
 With a count, it queues that many jobs. REDIS_URL is the server. A job adds its number to the file `done` in the working
-directory, and first takes JOB_SECONDS while there is a file `slow`. With SENTINEL_PORTS, Celery asks those
-sentinels on loopback for the master.
+directory, and first takes JOB_SECONDS while there is a file `slow`. A number in that file limits the runs of `job`.
+With SENTINEL_PORTS, Celery asks those sentinels on loopback for the master.
 """
 
 import asyncio
 import os
 import sys
 import time
+from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -28,6 +29,9 @@ def record(number: int) -> None:
 
 
 def job(number: int) -> None:
+    with suppress(FileNotFoundError):
+        while (limit := Path("slow").read_text()) and len(Path("done").read_text().split()) >= int(limit):
+            time.sleep(0.05)
     time.sleep(job_seconds())
     record(number)
 

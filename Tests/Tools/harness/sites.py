@@ -21,7 +21,12 @@ class SiteLink:
     def __init__(self, round_trip_ms: float) -> None:
         self.round_trip_ms = round_trip_ms
         self.is_cut = False
+        # Whether only the connections that exist already carry anything.
+        self.holds_new = False
         self.bytes = 0
+
+    def mend(self) -> None:
+        self.is_cut = self.holds_new = False
 
 
 class SiteRelay:
@@ -46,6 +51,8 @@ class SiteRelay:
         with suppress(OSError), near, socket.create_connection(("127.0.0.1", self.target)) as far:
             greeting = near.recv(65536, socket.MSG_PEEK)
             is_distant = greeting.startswith(b"\xf2") and any(each.encode() in greeting for each in self.distant)
+            while is_distant and self.link.holds_new:
+                time.sleep(0.02)
             carry = self.carry_far if is_distant else self.carry_near
             for end in (near, far):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -120,7 +127,7 @@ class TwoSites:
                 distant = [each.address for site in self.sites.values() if node not in site for each in site]
                 self.relays[node] = SiteRelay(port, node.port, distant, self.link)
                 stack.callback(self.relays[node].close)
-            stack.callback(setattr, self.link, "is_cut", False)
+            stack.callback(self.link.mend)
             self.cluster.start()
             self.await_standby()
             self.stack = stack.pop_all()
