@@ -50,8 +50,9 @@ extension Keyspace {
   }
 
   private func isBeyondLimit(_ namespace: Bytes) -> Bool {
-    namespaces.hasSettings && namespaces.slot(of: namespace).map(namespaces.rejectsData) == true
-      && !garbage.hasCollections(of: namespace, in: backend)
+    guard namespaces.hasSettings, let slot = namespaces.slot(of: namespace), namespaces.rejectsData(at: slot)
+    else { return false }
+    return !garbage.hasCollections(of: namespace, in: backend)
   }
 
   /// Throws if the running command or transaction leaves a namespace larger than before, and beyond its margin, unless garbage

@@ -92,6 +92,14 @@ struct NamespaceTable: Sendable {
   /// Returns the number of versions that a slot keeps of each key; nil for none.
   func keptVersions(at slot: Int) -> Int? { records[slot].settings.keptVersions }
 
+  /// Returns the slot of a namespace that keeps versions, and their number. It is mutating only so that the caller
+  /// doesn't copy the table.
+  @inline(never)
+  mutating func keptVersions(of namespace: Bytes) -> (slot: Int, kept: Int)? {
+    guard let slot = slot(of: namespace), let kept = keptVersions(at: slot) else { return nil }
+    return (slot, kept)
+  }
+
   var versionedSlots: [Int] { records.indices.filter { keptVersions(at: $0) != nil } }
 
   /// The slots that the command has changed, and whose versions exceed their limit.

@@ -58,6 +58,9 @@ struct KeyTimeline {
 
   // MARK: - Implied versions
 
+  /// Whether the last stored entry is that of a key which still exists, so that nothing is implied.
+  func isCurrent(at time: UInt64) -> Bool { !list.isEmpty && current?.header?.isExpired(at: time) == false }
+
   /// Returns what has happened after the last stored entry.
   func implied(in store: borrowing Keyspace) -> [Implied] {
     var (found, last) = ([Implied](), list.last)
@@ -159,17 +162,9 @@ struct KeyTimeline {
       list.append(last)
       break
     }
-    let record = InlineBytes(upTo: author.bytes + value.count) {
-      author.write(to: &$0)
-      $0.append(string: value)
-    }
     if vacantSlot == nil { trim(to: kept - 1, limit: 1, &store.backend) }
     let slot = vacantSlot.take() ?? list.freeSlot
-    var size = record.count
-    VersionLayout.lendRecordKey(of: namespace, key, slot: slot) {
-      store.backend.put(record, for: $0, isAbsent: false)
-      size += $0.count
-    }
+    let size = put(value, by: author, in: slot, &store.backend)
     list.append(VersionList.Entry(moment: moment, state: state, recordBytes: size, slot: slot))
     (growth, work) = (growth &+ size, (work.records + 1, work.bytes + size))
     // An ordinary overwrite needs no look at the namespace's state.
@@ -180,6 +175,27 @@ struct KeyTimeline {
       if state == .absent { $0.sweepTime = min($0.sweepTime, moment.time &+ Self.deletedLifetime) }
     }
     list.flushes = flushes
+  }
+
+  /// Stores the record of a version, and returns its size with its key.
+  private func put(
+    _ value: some ByteString, by author: VersionAuthor, in slot: UInt16, _ backend: inout NodeBackend
+  ) -> Int {
+    var size = author.bytes + value.count
+    func fill(_ record: inout ByteArrayBuilder) {
+      author.write(to: &record)
+      record.append(string: value)
+    }
+    VersionLayout.lendRecordKey(of: namespace, key, slot: slot) { stored in
+      // The store keeps a long array without a copy.
+      if size > NodeBackend.copiedBytesMax {
+        backend.put(Bytes(upTo: size, fill), for: stored, isAbsent: false)
+      } else {
+        BorrowedBytes.lend(upTo: size, fill) { backend.put($0, for: stored, isAbsent: false) }
+      }
+      size += stored.count
+    }
+    return size
   }
 
   /// Removes the oldest versions beyond a number, but not more than `limit`. Returns how many those were.

@@ -39,13 +39,12 @@ struct VersionRecorder: Sendable {
     _ record: BorrowedBytes, whole: Bytes? = nil, of key: BorrowedBytes, in namespace: Bytes,
     _ store: inout Keyspace
   ) {
-    guard let slot = store.namespaces.slot(of: namespace), let kept = store.namespaces.keptVersions(at: slot)
-    else {
-      return
-    }
+    guard let (slot, kept) = store.namespaces.keptVersions(of: namespace) else { return }
     var timeline = KeyTimeline(key.array, in: namespace, &store.backend)
     let new = KeyRecordMetadata(record)
-    timeline.catchUp(keepsValue: !timeline.list.isEmpty || mayCopy(timeline, before: new, &store), &store)
+    if !timeline.isCurrent(at: store.time) {
+      timeline.catchUp(keepsValue: !timeline.list.isEmpty || mayCopy(timeline, before: new, &store), &store)
+    }
     let state = new.header.map { VersionList.State(rawValue: $0.kind.rawValue) } ?? .absent
     // The members of a collection have no versions. Only its beginning and its end do.
     if state.hasValue || state != timeline.list.last?.state {
@@ -120,10 +119,7 @@ struct VersionRecorder: Sendable {
   /// Removes the versions of a key that is about to be evicted, and returns their size.
   @inline(never)
   static func evict(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) -> Int {
-    guard let slot = store.namespaces.slot(of: namespace), store.namespaces.keptVersions(at: slot) != nil
-    else {
-      return 0
-    }
+    guard let (slot, _) = store.namespaces.keptVersions(of: namespace) else { return 0 }
     var timeline = KeyTimeline(key.array, in: namespace, &store.backend)
     timeline.noteEviction()
     timeline.forget(through: store.versionMoment, &store)
