@@ -184,3 +184,18 @@ def test_an_owner_who_forgot_the_authority_is_not_sent_for_the_key(raftnode, tmp
             advice = shell.run(f"! raftnode {words}")
             assert "--authority" in advice and "--key" not in advice and "RAFTNODE_KEY" not in advice, advice
         shell.run("raftnode put k 1 --authority ca.pem")
+
+
+def test_a_password_in_the_name_is_not_recorded(single):
+    node, shell = single
+    with node.redis() as admin:
+        admin.insist("AUTH", "root", "secret")
+        admin.insist("ACL", "SETUSER", "team:app", "on", ">other")
+        assert "the colon" in shell.run("raftnode get a --user root:hunter2", 75)
+        shell.run("raftnode get a --user team:app", 75)
+        for name in ("root:hunter2", "team:app"):
+            assert admin.call("AUTH", name, "wrong").is_error
+        entries = [[item.text for item in entry.items] for entry in admin.insist("ACL", "LOG").items]
+        names = [entry[entry.index(b"username") + 1] for entry in entries]
+        assert names == [b"team:app", b"root:(redacted)"] * 2
+    assert "hunter2" not in node.log

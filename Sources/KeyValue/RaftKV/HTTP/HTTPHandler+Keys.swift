@@ -97,9 +97,7 @@ extension HTTPHandler {
       return send(KeyAPIError(.loginRequired, "only basic authentication is supported").response)
     }
     access.logIn(credentials, from: connection) { [self] result in
-      if case .failure(let refusal) = result, refusal.isFailedAttempt {
-        note("auth", "login", credentials.user)
-      }
+      if case .failure(let refusal) = result { noteLogin(of: credentials, failingWith: refusal) }
       guard !isOver else { return }
       if case .success(let proven) = result {
         login = proven

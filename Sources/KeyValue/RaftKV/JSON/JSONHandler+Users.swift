@@ -145,11 +145,16 @@ extension JSONHandler {
         noteLogin(login)
         body(self)
       case .failure(let refusal):
-        if refusal.isFailedAttempt { note("auth", "login", credentials.user) }
+        noteLogin(of: credentials, failingWith: refusal)
         client.refuse(number, RequestRefusal(refusal))
       }
       pump()
     }
+  }
+
+  func noteLogin(of credentials: Credentials, failingWith refusal: LoginRefusal) {
+    guard refusal.isFailedAttempt else { return }
+    note("auth", "login", DenialLog.name(ofFailedLogin: credentials.user, among: access.knownUsers))
   }
 
   /// Records a rejected request for `ACL LOG`.

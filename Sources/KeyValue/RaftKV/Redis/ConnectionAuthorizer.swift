@@ -170,7 +170,8 @@ final class ConnectionAuthorizer {
       ?? (request.count == 3 ? request[1] : User.defaultName)
     statistics.denials.note(
       .init(
-        reason: "auth", context: "toplevel", object: name, user: user, client: note.client, time: note.time))
+        reason: "auth", context: "toplevel", object: name,
+        user: DenialLog.name(ofFailedLogin: user, among: users), client: note.client, time: note.time))
   }
 
 }

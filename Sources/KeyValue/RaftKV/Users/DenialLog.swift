@@ -50,6 +50,12 @@ struct DenialLog: Sendable {
     if entries.count > Self.entriesMax { entries.removeLast() }
   }
 
+  /// Returns the name to record for a failed login. An unknown name with a colon may be `NAME:PASSWORD`, as curl takes it.
+  static func name(ofFailedLogin name: Bytes, among users: UserTable?) -> Bytes {
+    guard users?[name] == nil, let colon = name.firstIndex(of: UInt8(ascii: ":")) else { return name }
+    return Bytes(name[...colon]) + "(redacted)".utf8
+  }
+
   mutating func removeAll() { entries = [] }
 
   /// Returns the reply to `ACL LOG`.

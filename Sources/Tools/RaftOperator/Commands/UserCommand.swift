@@ -229,7 +229,11 @@ package enum PasswordInput {
 
   /// The words to add to the error of a wrong password.
   package static var loginAdvice: String {
-    login.flatMap { warning(of: $0.password, called: "the password in \(variable)") }.map { "; \($0)" } ?? ""
+    guard let login else { return "" }
+    let ofName =
+      login.user.contains(":") ? "the colon and what follows it count as a part of the user's name" : nil
+    return (warning(of: login.password, called: "the password in \(variable)") ?? ofName).map { "; \($0)" }
+      ?? ""
   }
 
   private static var notText: NodeError {
