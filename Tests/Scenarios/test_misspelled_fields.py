@@ -50,6 +50,7 @@ def test_a_misspelled_write_is_refused(client: JSONClient, write: JSON, meant: s
     [
         PUT | {"trace": 7, "Comment": "x"},
         PUT | {"ttl": 60, "TTL": 60},
+        PUT | {"path": None},
         PUT | {"amount": 5, "sequence": 1, "Limit": 1},
         PUT | {"value": {"TTL": 1}},
         DELETE | {"TTL": 60},
@@ -59,3 +60,14 @@ def test_a_misspelled_write_is_refused(client: JSONClient, write: JSON, meant: s
 )
 def test_other_extra_fields_are_allowed(client: JSONClient, other: JSON) -> None:
     assert "error" not in client.ask(other)
+
+
+@pytest.mark.parametrize("write", [PUT, DELETE, {"type": "incr", "key": "lock"}])
+def test_a_write_of_the_whole_value_takes_no_path(client: JSONClient, write: JSON) -> None:
+    document = {"pool": {"size": 1}, "host": "a"}
+    client.insist(PUT | {"value": document})
+    partial = write | {"path": "pool.size"}
+    for request in (partial, {"type": "batch", "ops": [partial]}):
+        error = client.ask(request).get("error", {})
+        assert (error.get("code"), error.get("outcome")) == ("bad_path", "not_executed")
+    assert client.insist({"type": "get", "key": "lock"})["data"]["value"] == document

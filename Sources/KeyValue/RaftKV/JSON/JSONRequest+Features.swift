@@ -24,6 +24,11 @@ extension JSONRequestFieldReader {
 
   func change(_ kind: JSONRequest.Kind) throws(RequestRefusal) -> KeyChange {
     let (namespace, key) = (try namespace(), try key())
+    // Ignoring this field like other unknown ones would replace or delete the whole document.
+    guard kind == .putPath || kind == .merge || document["path"]?.unlessNull == nil else {
+      throw refusal(
+        .badPath, "\(kind.rawValue) changes the whole value, and takes no 'path'; use put_path or merge")
+    }
     let action: KeyChange.Action =
       switch kind {
       case .put: .put(try value(), milliseconds: try ttl())
