@@ -37,12 +37,12 @@ resources:
 generateSecrets: true
 # Your own Secret instead of NAME-key, with the items cluster.key and, for the PodMonitor, ca.pem.
 keySecret: ""
-# Instead of a key: your Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate needs the usages
+# Instead of a key: your Secret with tls.crt and tls.key, as cert-manager writes it. The certificate needs the usages
 # server auth and client auth, and the names *.NAME-peers.NAMESPACE.svc and NAME.NAMESPACE.svc. Any such certificate of its
 # authority has full access, so give the cluster its own. To switch a running cluster, upgrade and delete all pods together.
 certificateSecret: ""
-# With certificateSecret: your Secret or ConfigMap with the authorities to trust, in place of that ca.crt. cert-manager puts the root
-# there, which also admits the certificates of other intermediates, and only one, so that it can't be renewed without an outage.
+# Required with certificateSecret: your Secret or ConfigMap with the authorities to trust. Avoid the ca.crt that cert-manager writes.
+# It is the root, which also admits the certificates of other intermediates, and can't be renewed without an outage.
 authority:
   secret: ""
   configMap: ""

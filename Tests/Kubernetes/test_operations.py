@@ -448,8 +448,8 @@ def test_an_intermediate_authority_and_its_renewal(shell):
         issue(shell, authority, "root", is_authority=True)
         issue(shell, name, authority)
     store("first")
-    notes = shell.run("helm install raftnode Packaging/chart --set certificateSecret=raftnode-tls --wait")
-    assert "Set authority" in notes
+    values = "certificateSecret=raftnode-tls,authority.secret=raftnode-tls"
+    shell.run(f"helm install raftnode Packaging/chart --set {values} --wait")
     assert has_access("sibling")
 
     assert "WARNING" not in shell.follow("Certificates for the nodes")
@@ -470,7 +470,8 @@ def test_own_certificates_and_account(shell):
     issue(shell, "tls", "ca")
     shell.run("""kubectl create secret generic tls --from-file tls.crt --from-file tls.key --from-file ca.crt
         helm install raftnode Packaging/chart --wait --set podLabels.team=shop,podAnnotations.mesh=never \\
-            --set certificateSecret=tls,serviceAccount.create=true,readinessProbe.periodSeconds=1""")
+            --set certificateSecret=tls,authority.secret=tls \\
+            --set serviceAccount.create=true,readinessProbe.periodSeconds=1""")
     assert "No problems found" in shell.run("helm test raftnode --logs")
     metadata = json.loads(shell.run("kubectl get pod raftnode-status --output json"))["metadata"]
     assert (metadata["labels"]["team"], metadata["annotations"]["mesh"]) == ("shop", "never")

@@ -184,12 +184,6 @@ def test_nodes_and_prometheus_trust_the_named_authority(kind):
     assert warnings(values) == ""
 
 
-def test_without_an_authority_the_chart_warns_and_trusts_the_secret():
-    assert "Set authority" in warnings("certificateSecret: tls")
-    variables = pod_template("certificateSecret: tls")["spec"]["containers"][0]["env"]
-    assert {"name": "RAFTNODE_AUTHORITY", "value": "/run/cluster/ca.crt"} in variables
-
-
 def test_a_users_secret_needs_only_its_password():
     objects = render("{podMonitor: {enabled: true}, users: {prometheus: {role: monitor, secret: own}}}")
     sources = objects["StatefulSet", "shop-raftnode"]["spec"]["template"]["spec"]["volumes"][1]["projected"]["sources"]
@@ -310,6 +304,7 @@ def test_alerts_and_dashboard_are_those_of_the_manual():
     ("values", "message"),
     [
         ("{certificateSecret: a, clientCertificateSecret: b}", "needs a key for the nodes"),
+        ("certificateSecret: tls", "set authority.secret=tls"),
         ("authority: {secret: a}", "authority needs certificateSecret"),
         ("{certificateSecret: a, authority: {secret: b, configMap: c}}", "only one of"),
         ("minZones: 3", "minZones needs zoneSpread=required"),

@@ -27,7 +27,7 @@ configMap: {name: {{ quote .Values.authority.configMap }}, key: {{ quote $item }
 {{- else if (.Values.authority).secret -}}
 secret: {name: {{ quote .Values.authority.secret }}, key: {{ quote $item }}}
 {{- else -}}
-secret: {name: {{ include "raftnode.keySecret" . }}, key: {{ if .Values.certificateSecret }}ca.crt{{ else }}ca.pem{{ end }}}
+secret: {name: {{ include "raftnode.keySecret" . }}, key: ca.pem}
 {{- end }}
 {{- end }}
 
@@ -55,9 +55,6 @@ secret: {name: {{ include "raftnode.keySecret" . }}, key: {{ if .Values.certific
 
 {{/* Values that work, but protect less than they seem to. Each warning is a line. */}}
 {{- define "raftnode.warnings" -}}
-{{- if and .Values.certificateSecret (not (include "raftnode.hasAuthority" .)) }}
-WARNING: the pods trust ca.crt of the Secret {{ .Values.certificateSecret }}. If that is a shared root, other certificates below it get full access. If its key changes, pods can't rejoin. Set authority.configMap or authority.secret.
-{{- end }}
 {{- if and (eq (include "raftnode.zoneSpread" .) "required") (not .Values.minZones) }}
 WARNING: zoneSpread=required lets all pods share a zone if only that one has machines. Set minZones.
 {{- end }}

@@ -51,7 +51,7 @@ securityContext:
 - name: RAFTNODE_CERTIFICATE_KEY
   value: /run/cluster/tls.key
 - name: RAFTNODE_AUTHORITY
-  value: /run/{{ if include "raftnode.hasAuthority" . }}authority{{ else }}cluster{{ end }}/ca.crt
+  value: /run/authority/ca.crt
 {{- else -}}
 - name: RAFTNODE_KEY
   value: /run/cluster/cluster.key

@@ -39,6 +39,9 @@
 {{- if and (include "raftnode.hasAuthority" .) (not .Values.certificateSecret) }}
 {{- fail "authority needs certificateSecret; a key is its own authority" }}
 {{- end }}
+{{- if and .Values.certificateSecret (not (include "raftnode.hasAuthority" .)) }}
+{{- fail (printf "certificateSecret needs authority.configMap or authority.secret, because every certificate of the trusted authority gets full access; if ca.crt of the Secret signs only for this cluster, set authority.secret=%s" .Values.certificateSecret) }}
+{{- end }}
 {{- if and (.Values.authority).secret (.Values.authority).configMap }}
 {{- fail "set only one of authority.secret and authority.configMap" }}
 {{- end }}
