@@ -379,7 +379,9 @@ def test_each_request_has_its_own_login_and_the_permissions_of_json(raftnode):
                 query = {each: 1 for each, entry in operation.parameters.items() if entry.get("required")}
                 if operation.method != "GET" or not login:
                     assert api.call(name, "top", b"1" if operation.has_body else None, **query).status == expected, name
-        assert "WWW-Authenticate" in KeyClient(cluster.nodes[0].port).call("getKey", "top").headers
+        for name, body in (("getKey", None), ("putKey", b"1")):
+            refusal = KeyClient(cluster.nodes[0].port).call(name, "top", body)
+            assert "WWW-Authenticate" in refusal.headers and "basic authentication" in refusal.json["error"]["message"]
 
 
 def test_limits_and_outcomes(raftnode):

@@ -73,6 +73,15 @@ def test_with_the_command(shell, node):
     assert shell.run("raftnode config get maxmemory") == "8MiB\n"
 
 
+def test_a_refusal_names_the_teams_namespace(shell):
+    become_owner(shell, "wiki")
+    shell.run("echo secret | raftnode user add wiki.reader --role read")
+    shell.environment["RAFTNODE_USER"] = "wiki.reader"
+    for words in ("put a 1", "lock a -- true"):
+        assert 'in your namespace "wiki"' in shell.run(f"raftnode {words}", 75)
+    assert 'in --namespace "blog"' in shell.run("raftnode get a -n blog", 75)
+
+
 def test_with_redis(shell, node):
     become_owner(shell, "blog")
     with logged_in(node, "blog") as owner, logged_in(node, "blog") as listener, logged_in(node, "root") as admin:

@@ -14,7 +14,11 @@ package struct KeyAPIError: Error {
   init(_ code: RequestRefusal.Code, _ message: String) { self.init(code.rawValue, message) }
 
   init(_ refusal: RequestRefusal) {
-    self.init(refusal.code, refusal.message)
+    // The advice of the JSON protocol doesn't apply.
+    let needsLogin = refusal.message == RequestRefusal.loginRequired
+    self.init(
+      refusal.code,
+      needsLogin ? "this needs a login: use basic authentication, as with curl --user" : refusal.message)
     type = refusal.type
   }
 
@@ -67,7 +71,12 @@ extension HTTPResponse {
 
   /// Creates the response whose body is an answer of the JSON protocol.
   init(relaying line: Bytes) {
-    let error = JSONSlice(line, at: 0..<line.count - 1)["error"]
+    let answer = JSONSlice(line, at: 0..<line.count - 1)
+    let error = answer["error"]
+    if error?["message"]?.string == RequestRefusal.loginRequired, let type = answer["type"]?.copiedText {
+      self = KeyAPIError(RequestRefusal(.loginRequired, RequestRefusal.loginRequired, type: type)).response
+      return
+    }
     let status = error.map {
       $0["outcome"]?.string == "unknown" ? .outcomeUnknown : HTTPStatus(code: $0["code"]?.string ?? "")
     }

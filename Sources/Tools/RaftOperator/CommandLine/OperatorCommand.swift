@@ -71,7 +71,7 @@ package struct NodeConnectionOptions: ParsableArguments {
         let namespace = request.namespace,
         !failure.message.hasSuffix("--role admin")
       else { throw error }
-      failure.message += ", in --namespace \(namespace.debugDescription)"
+      failure.message += ", in \(nameInRefusal(of: namespace))"
       throw NodeError.refused(failure)
     }
   }

@@ -7,6 +7,7 @@ import Synchronization
 
 /// The nodes, login and namespace with which a command uses a `KeyValueStore`.
 struct ClientConnectionSettings: Sendable {
+  private let node: NodeConnectionOptions
   private var addresses: [String]
   private let namespace: String
   private var options = KeyValueStore.Options()
@@ -15,7 +16,7 @@ struct ClientConnectionSettings: Sendable {
   ///
   /// - Parameter lifetime: The milliseconds within which a renewal must get past a silent node.
   init(_ node: NodeConnectionOptions, namespace: String, lifetime: Int? = nil) {
-    (addresses, self.namespace) = (node.addresses, namespace)
+    (self.node, addresses, self.namespace) = (node, node.addresses, namespace)
     (options.timeout, options.learnsMembers) = (.seconds(node.patience), true)
     let share = lifetime.map { $0 / 10 } ?? 1_000
     options.failoverTimeout = .milliseconds(max(250, min(share, 1_000, node.patience * 1_000 / 4)))
@@ -31,7 +32,7 @@ struct ClientConnectionSettings: Sendable {
     let result = await Result(awaiting: { try await body(store.inNamespace(namespace)) })
     await store.close()
     if case .failure(let error as KeyValueError) = result, error.code == .forbidden {
-      let message = "\(error), in --namespace \(namespace.debugDescription)"
+      let message = "\(error), in \(node.nameInRefusal(of: namespace))"
       let outcome = error.mayHaveBeenApplied ? "unknown" : "not_executed"
       throw NodeError.refused(NodeErrorReply(code: error.code.rawValue, message: message, outcome: outcome))
     }
