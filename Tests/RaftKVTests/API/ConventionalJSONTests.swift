@@ -99,7 +99,13 @@ struct ConventionalJSONTests {
     ]
     for (text, value) in decimals { #expect(Self.read(Decimal.self, text) == value, "\(text)") }
     let digits = "1" + String(repeating: "0", count: 130)
-    #expect(Self.read(Decimal.self, digits)?.description == digits)
+    let smallest = "0." + String(repeating: "0", count: 127) + "1"
+    let extremes: [(String, String?)] = [
+      (digits, digits), ("1e130", digits), ("-0.01E+132", "-" + digits), ("10e-129", smallest),
+      ("0e200", "0"),
+      ("4e165", nil), ("1e166", nil), ("1e-129", nil), ("1e2000000000", nil),
+    ]
+    for (text, plain) in extremes { #expect(Self.read(Decimal.self, text)?.description == plain, "\(text)") }
     #expect(Self.read(Data.self, #""A*==""#) == nil)
   }
 }

@@ -33,11 +33,28 @@ enum SpecialCasedFoundationType: String, Sendable {
     switch self {
     case .date: RFC3339DateText.seconds(text).map(CodableValueTree.double)
     case .data: Bytes(base64: text.utf8).map(CodableValueTree.bytes)
-    // `Decimal` stops at the first character that doesn't fit, so it would read "1.2.3" as 1.2.
-    case .decimal where Double(text) == nil || !text.allSatisfy({ "0123456789+-.eE".contains($0) }): nil
-    case .decimal: Decimal(string: text).flatMap { try? CodableValueTree(encoding: $0) }
+    case .decimal: Self.decimal(text).flatMap { try? CodableValueTree(encoding: $0) }
     case .url: .fields([.init("relative", .string(text))])
     }
+  }
+
+  private static func decimal(_ text: String) -> Decimal? {
+    // `Decimal` stops at the first character that doesn't fit, so it would read "1.2.3" as 1.2.
+    guard Double(text) != nil, text.allSatisfy({ "0123456789+-.eE".contains($0) }) else { return nil }
+    // It also rejects an exponent beyond eight bits, even if zeros make up for that, as in 1e130 and 10e-129.
+    let parts = text.lowercased().split(separator: "e")
+    guard let stated = Int32(parts.count == 2 ? parts[1] : "0") else { return nil }
+    let halves = parts[0].split(separator: ".", omittingEmptySubsequences: false)
+    var digits = halves.joined(separator: "")
+    var power = Int(stated) - (halves.count == 2 ? halves[1].count : 0)
+    guard digits.contains(where: { "123456789".contains($0) }) else { return 0 }
+    while digits.last == "0" {
+      digits.removeLast()
+      power += 1
+    }
+    // No more zeros fit in the mantissa.
+    let zeros = min(max(power - Int(Int8.max), 0), 38)
+    return Decimal(string: "\(digits)\(String(repeating: "0", count: zeros))e\(power - zeros)")
   }
 
   /// The conventional form, for errors.
