@@ -164,6 +164,17 @@ struct NewerCommandTests {
       """, level: 8)
   }
 
+  @Test("of two faults of a stream command, the reply names the same one as Redis 8.8")
+  func twoFaults() {
+    check("SET a 1; XDELEX a IDS 0 1 => positive; XACKDEL a g IDS 0 1 => positive", level: 11)
+    check(
+      """
+      SET a 1; XDELEX a IDS 0 1 => WRONGTYPE; XACKDEL a g IDS 0 1 => WRONGTYPE; XDELEX b IDS 0 1 => positive
+      XIDMPRECORD a "" m 1 => producer; XIDMPRECORD b p "" 1 => idempotent; XIDMPRECORD b "" m x => Invalid
+      XIDMPRECORD a p m 1 => WRONGTYPE; XIDMPRECORD b p m 1 => no such key
+      """, level: 12)
+  }
+
   @Test("BF.INSERT shapes only a new filter, and BF.CARD counts its items")
   func insertions() {
     check(

@@ -49,11 +49,13 @@ enum StreamDeletionCommands {
   private static func delete(
     _ call: CommandCall, acknowledgingFor name: Bytes?, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    let (policy, positions) = try options(call, from: name == nil ? 2 : 3)
+    let first = name == nil ? 2 : 3
+    // Below level 12, a wrong option is reported before a wrong type.
+    if !call.rules.followsRedis88 { _ = try options(call, from: first) }
+    let found = try StreamCommands.stream(call.key, call, &store)
+    let (policy, positions) = try options(call, from: first)
     var outcomes = positions.map { _ in Outcome.absent }
-    guard var stream = try StreamCommands.stream(call.key, call, &store) else {
-      return .array(outcomes.map(\.reply))
-    }
+    guard var stream = found else { return .array(outcomes.map(\.reply)) }
     var own: StreamConsumerGroup?
     if let name {
       own = try stream.group(name, &store)

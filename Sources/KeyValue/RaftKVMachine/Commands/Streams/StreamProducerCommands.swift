@@ -90,10 +90,10 @@ enum StreamProducerCommands {
   }
 
   private static func record(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    guard let stream = try StreamCommands.stream(call.key, call, &store) else { throw .noSuchKey }
     let (id, name) = (try StreamID(call.arguments.slice(4)), (producer: call[2], message: call[3]))
     guard !name.producer.isEmpty else { throw CommandError("ERR producer ID must be non-empty") }
     guard !name.message.isEmpty else { throw CommandError("ERR idempotent ID must be non-empty") }
+    guard let stream = try StreamCommands.stream(call.key, call, &store) else { throw .noSuchKey }
     guard try stream.entry(id, &store) != nil else { throw CommandError("ERR No such message in stream") }
     var history = try StreamProducerHistory(of: stream, &store)
     if let known = try history.id(of: name, &store) {
