@@ -9,7 +9,7 @@ Two owners of namespaces run the same job queues and cache, and must not notice 
 Sidekiq, Predis and phpredis come from Debian. The others come from PyPI, and are installed in .build/apps.
 Last, whole programs must behave as on a real Redis; see systems/judge.py. The name `systems` selects all of them.
 micromamba installs them from conda-forge, in .build/systems.
-STORE=memory or STORE=database selects one store. Prints a line for each, and exits with status 1 if one fails.
+STORE selects one of the three stores. Prints a line for each, and exits with status 1 if one fails.
 """
 
 import asyncio
@@ -449,7 +449,7 @@ def main(raftnode, names):
     if not set(names) <= set(everything):
         sys.exit(f"the names are: {', '.join(everything)}, systems")
     failures = 0
-    for store in os.environ.get("STORE", "memory database").split():
+    for store in os.environ.get("STORE", "log memory database").split():
         for name in names or everything:
             if name in failing_over.CLIENTS:
                 failures += report(f"{store:8} its own node fails: {name}",
