@@ -324,4 +324,12 @@ struct NewerCommandTests {
     for row in rows { check("\(row.line) => \(row.old)", on: bench, level: 6) }
     for row in rows { check("\(row.line) => \(row.new)", on: bench) }
   }
+
+  @Test("from level 12, a script with CRLF has the same strings as one with LF")
+  func lineBreaks() {
+    let bench = CommandBench()
+    check(#"EVAL "return #[[a\r\nb]]" 0 => 4"#, on: bench, level: 11)
+    check(#"EVAL "return #[[a\r\nb]]" 0 => 3"#, on: bench, level: 12)
+    check(#"EVAL "return #'a\\\r\nb'" 0 => 3"#, on: bench, level: 12)
+  }
 }

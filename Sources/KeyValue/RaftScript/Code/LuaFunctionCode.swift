@@ -78,7 +78,14 @@ package final class LuaScript: @unchecked Sendable {
 
   /// Compiles a text.
   package init(_ text: Bytes, _ edition: LuaLibrary.BehaviorVersion = .second) throws(LuaSyntaxError) {
-    var parser = try LuaParser(text, declaresArg: edition == .third)
+    let lines = edition.rawValue >= LuaLibrary.BehaviorVersion.fourth.rawValue ? Self.withoutCRLF(text) : text
+    var parser = try LuaParser(
+      lines, declaresArg: edition.rawValue >= LuaLibrary.BehaviorVersion.third.rawValue)
     main = LuaClosure(try parser.parseChunk(), [], number: 0)
+  }
+
+  private static func withoutCRLF(_ text: Bytes) -> Bytes {
+    guard text.contains(0x0D) else { return text }
+    return text.indices.filter { text[$0] != 0x0D || text[($0 + 1)...].first != 0x0A }.map { text[$0] }
   }
 }

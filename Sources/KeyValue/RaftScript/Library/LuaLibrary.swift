@@ -13,6 +13,8 @@ package final class LuaLibrary: @unchecked Sendable {
     case second
     /// A function with `...` also has the local variable `arg`, as in Lua 5.0.
     case third
+    /// A line may end with CRLF also inside a string, where it stands for LF.
+    case fourth
   }
 
   package let edition: BehaviorVersion

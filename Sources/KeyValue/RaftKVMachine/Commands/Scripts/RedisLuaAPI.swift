@@ -15,13 +15,15 @@ enum RedisLuaAPI {
     let shared = table(version: version, 0x070400)
     return LuaLibrary(.third, adding: [("redis", shared), ("server", shared)])
   }()
-  private static let withClock = libraryWithClock(version: version, 0x070400)
-  private static let newest = libraryWithClock(version: newestVersion, 0x080800)
+  private static let withClock = libraryWithClock(.third, version: version, 0x070400)
+  private static let newest = libraryWithClock(.fourth, version: newestVersion, 0x080800)
 
-  private static func libraryWithClock(version: String, _ number: Int) -> LuaLibrary {
+  private static func libraryWithClock(_ edition: LuaLibrary.BehaviorVersion, version: String, _ number: Int)
+    -> LuaLibrary
+  {
     let shared = table(version: version, number)
     return LuaLibrary(
-      .third,
+      edition,
       adding: [
         ("redis", shared), ("server", shared), ("os", LuaLibrary.table([.init("clock", clock)])),
       ])
