@@ -106,6 +106,8 @@ struct ConventionalJSONTests {
       ("4e165", nil), ("1e166", nil), ("1e-129", nil), ("1e2000000000", nil),
     ]
     for (text, plain) in extremes { #expect(Self.read(Decimal.self, text)?.description == plain, "\(text)") }
+    let ones = "0." + String(repeating: "1", count: 130)
+    #expect(Self.read(Decimal.self, ones)?.description.hasPrefix(String(ones.prefix(38))) == true)
     #expect(Self.read(Data.self, #""A*==""#) == nil)
   }
 }

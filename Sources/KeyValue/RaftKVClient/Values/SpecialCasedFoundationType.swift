@@ -41,6 +41,7 @@ enum SpecialCasedFoundationType: String, Sendable {
   private static func decimal(_ text: String) -> Decimal? {
     // `Decimal` stops at the first character that doesn't fit, so it would read "1.2.3" as 1.2.
     guard Double(text) != nil, text.allSatisfy({ "0123456789+-.eE".contains($0) }) else { return nil }
+    if let read = Decimal(string: text) { return read }
     // It also rejects an exponent beyond eight bits, even if zeros make up for that, as in 1e130 and 10e-129.
     let parts = text.lowercased().split(separator: "e")
     guard let stated = Int32(parts.count == 2 ? parts[1] : "0") else { return nil }
