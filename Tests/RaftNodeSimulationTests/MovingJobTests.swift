@@ -82,6 +82,24 @@ struct MovingJobTests {
     #expect(other.call() == .integer(2))
   }
 
+  @Test("a held write doesn't run once its client has gone, which may have repeated it")
+  func abandoned() {
+    let cluster = sites(roundTrip: 20)
+    let (first, second) = (connect(to: 1, of: cluster), connect(to: 1, of: cluster))
+    #expect(cluster.ask(Self.split, at: 0)?["data"]?.bool == true)
+    cluster.crash([2, 3], isSilent: true)
+    cluster.pass(100)
+    first.post("INCR counter")
+    cluster.pass(200)
+    first.close()
+    second.post("INCR counter")
+    cluster.pass(200)
+    #expect(cluster.ask(#"{"type":"site","action":"abandon_split","site":"west"}"#, at: 0)?["error"] == nil)
+    #expect(second.call() == .integer(1))
+    cluster.pass(200)
+    #expect(second.call("GET counter") == .bulk("1"))
+  }
+
   @Test("after a switch, the old site lets a worker record its last job, and hands out no further one")
   func switching() {
     let cluster = sites(roundTrip: 20)

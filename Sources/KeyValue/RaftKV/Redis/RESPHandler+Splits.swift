@@ -27,10 +27,7 @@ extension RESPHandler {
   {
     guard mayBeHeld, let calls = client.calls else { return false }
     let status = replica.currentStatus
-    let moving = status.split.flatMap { $0.site == status.ownSite ? $0.namespaces : nil }?.map {
-      Bytes($0.utf8)
-    }
-    let isMoving = calls.allSatisfy { $0.namespace.isEmpty || moving?.contains($0.namespace) == true }
+    let isMoving = status.splitsOff(calls)
     if case .failure(let error) = result {
       // A write that the new cluster lacks has reached the old one after the freeze, if at all. A failover has no such guarantee.
       guard status.fork?.splitFrom != nil, isMoving || !error.mayHaveRun else { return false }
@@ -44,7 +41,10 @@ extension RESPHandler {
   }
 
   private var heldMilliseconds: UInt64 { (connection.loop.nanoseconds &- waitStart.time) / 1_000_000 }
-  private var mayBeHeld: Bool { heldMilliseconds < timeout && !replica.isCutOff && !replica.isStopping }
+  /// A client that has closed its connection may repeat the request on another one, and both would run.
+  private var mayBeHeld: Bool {
+    inputEnd == nil && heldMilliseconds < timeout && !replica.isCutOff && !replica.isStopping
+  }
 
   /// Looks ever less often, because a split that doesn't finish may hold thousands of clients.
   private func awaitThaw(then handler: @escaping () -> Void) {
@@ -53,5 +53,13 @@ extension RESPHandler {
       let isFrozen = (replica.shortcuts as? KeyValueFastPaths)?.claims[namespace]?.state == .frozen
       isFrozen && mayBeHeld ? awaitThaw(then: handler) : handler()
     }
+  }
+}
+
+extension NodeStatus {
+  /// Returns whether the latest split gives the namespaces of all calls to this node's site.
+  func splitsOff(_ calls: [KeyValueCall]) -> Bool {
+    let moving = split.flatMap { $0.site == ownSite ? $0.namespaces : nil }?.map { Bytes($0.utf8) }
+    return calls.allSatisfy { $0.namespace.isEmpty || moving?.contains($0.namespace) == true }
   }
 }

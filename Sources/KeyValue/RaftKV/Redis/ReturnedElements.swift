@@ -90,15 +90,19 @@ final class ReturnedElements {
   /// Has no deadline, because no client waits.
   private func propose() {
     replica.propose(Login.keyHolder.marking(.run([push])), within: .max) { [self] result in
-      guard Self.mayRunLater(after: result), reserveMemory() else { return }
+      guard mayRunLater(after: result), reserveMemory() else { return }
       replica.loop.schedule(after: Self.pauseMilliseconds) { [self] in propose() }
     }
   }
 
   /// Returns whether the push has certainly not run, for a reason that can pass. A second one would duplicate the elements.
-  private static func mayRunLater(after result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
+  private func mayRunLater(after result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     switch result {
     case .failure(.notExecuted(let reason)): return reason != .stopping && reason != .tooLarge
+    case .failure(let error) where error.reason == .leaderChanged:
+      // If the old cluster has got the push, its freeze has rejected it.
+      let status = replica.currentStatus
+      return status.fork?.splitFrom != nil && status.splitsOff([push])
     case .success(.replies(let replies)):
       guard case .error(let text)? = replies.first else { return replies.isEmpty }
       return CommandError(text).isAboutFullData || CommandError(text).reasonOfMove != nil
