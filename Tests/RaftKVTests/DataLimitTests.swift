@@ -100,7 +100,7 @@ struct DataLimitTests {
   @Test("INFO reports the counters, CONFIG GET the options, and CONFIG RESETSTAT resets the counters")
   func information() {
     var client = Client()
-    client.facts.dataBytes = 77
+    client.facts.standing = { NodeInfoFields.Standing(dataBytes: 77) }
     client.facts.dataBytesMax = 1_000
     client.facts.clientsMax = 20
     client.facts.lifetimes = { _ in [0, 0, 0, 70] }

@@ -19,21 +19,25 @@ extension RESPRequestDispatcher {
   func description(_ facts: NodeInfoFields, waitingIn waiting: CommandInfo? = nil, pipelineBytes: Int? = nil)
     -> ClientDescription
   {
-    ClientDescription(
-      id: id, address: facts.clientAddress, localAddress: facts.localAddress, user: session.login.user,
+    let local = facts.localAddress
+    return ClientDescription(
+      id: id, address: facts.clientAddress, localAddress: local, user: session.login.user,
       namespace: session.namespace,
       type: subscriptions.count > 0 ? "pubsub" : "normal", seconds: facts.clientSeconds,
-      line: line(facts, waitingIn: waiting, bytes: heldBytes + (pipelineBytes ?? self.pipelineBytes)))
+      line: line(
+        facts, at: local, waitingIn: waiting, bytes: heldBytes + (pipelineBytes ?? self.pipelineBytes)))
   }
 
-  private func line(_ facts: NodeInfoFields, waitingIn waiting: CommandInfo?, bytes: Int) -> String {
+  private func line(_ facts: NodeInfoFields, at local: String, waitingIn waiting: CommandInfo?, bytes: Int)
+    -> String
+  {
     let role = subscriptions.isMonitor ? "O" : subscriptions.count > 0 ? "P" : transaction.isOpen ? "x" : ""
     let tracking = session.tracking.mode == .broadcast ? "tB" : session.tracking.isOn ? "t" : ""
     let flags = (waiting != nil ? "b" : role) + (facts.isOnUnixSocket ? "U" : "") + tracking
     let library = [session.library, session.libraryVersion].map {
       String(decoding: $0.prefix(1_024), as: UTF8.self)
     }
-    return "id=\(id) addr=\(facts.clientAddress) laddr=\(facts.localAddress) fd=0 "
+    return "id=\(id) addr=\(facts.clientAddress) laddr=\(local) fd=0 "
       + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=\(facts.clientSeconds) "
       + "idle=\(facts.idleSeconds) flags=\(flags.isEmpty ? "N" : flags) "
       + "db=\(session.database) sub=\(subscriptions.count(of: .channel)) psub=\(subscriptions.count(of: .pattern)) "

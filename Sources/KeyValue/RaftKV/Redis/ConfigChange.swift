@@ -27,7 +27,7 @@ struct ConfigChange: Hashable, Sendable {
       else {
         if ownedNamespace == nil, server.settings.fault(in: value, of: name) == nil {
           own += [request[place], value]
-        } else if !server.allSettings(facts).contains(where: { $0.0 == name && Bytes($0.1.utf8) == value }) {
+        } else if server.setting(name, facts) != value {
           return nil
         }
         continue

@@ -4,12 +4,12 @@ import RaftCore
 
 extension NodeInfoFields {
   func sections(of server: OwnedServer) -> [(String, Lines)] {
-    let (usage, topology, details) = (usage(), topology(), details())
+    let (usage, topology, details, standing) = (usage(), topology(), details(), standing())
     let record = usage.figures?.record(of: server.namespace)
     let keys = usage.figures?.ownedKeys[server.namespace] ?? 0
-    let role = ReplicationRole(topology: topology, silenceSeconds: details.leaderSilenceSeconds)
+    let role = ReplicationRole(topology: topology, silenceSeconds: standing.leaderSilenceSeconds)
     return [
-      ("Server", self.server(usage, topology.mode)),
+      ("Server", self.server(usage, standing, mode: topology.mode.serverMode)),
       ("Clients", ownClients(server)),
       ("Memory", ownMemory(server, bytes: record?.usage.bytes ?? 0, usage)),
       ("Persistence", persistence(details, changes: 0)),
@@ -21,7 +21,7 @@ extension NodeInfoFields {
       ("Errorstats", Self.errors(server.counts)),
       ("Latencystats", Self.latencies(server.counts)),
       ("Cluster", [("cluster_enabled", topology.mode == .cluster ? "1" : "0")]),
-      ("Raft", raftPosition),
+      ("Raft", standing.lines),
       (
         "Keyspace",
         keys == 0 ? [] : [("db0", "keys=\(keys),expires=\(record?.usage.expiring ?? 0),avg_ttl=0")]

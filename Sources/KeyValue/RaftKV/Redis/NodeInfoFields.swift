@@ -4,27 +4,15 @@ import RaftSystem
 
 /// The facts about a node that it reports to clients.
 package struct NodeInfoFields: Sendable {
-  /// The node's address.
-  package var address = ""
   /// The client's address.
   package var clientAddress = "127.0.0.1:0"
   /// The time since the client connected, and since it last sent anything, in seconds.
   var clientSeconds: UInt64 = 0
   var idleSeconds: UInt64 = 0
-  /// Whether the node is the leader.
-  package var isLeader = false
-  /// The leader's address, if known.
-  package var leaderAddress: String?
   /// Whether the node knows that it can't serve data.
   var isLoading = false
-  /// The number of voters besides this node.
-  package var otherVoters = 0
-  /// The number of members.
-  package var members = 1
   /// The maximum number of connected clients.
   package var clientsMax = 0
-  /// The size of the data, in bytes.
-  package var dataBytes = 0
   /// The size of the data at which clients can't make it grow any further; nil for no limit.
   package var dataBytesMax: Int?
   /// The namespace that the client has selected, and its own settings.
@@ -42,14 +30,8 @@ package struct NodeInfoFields: Sendable {
   var isEncrypted = false
   /// Whether the client uses the Unix socket.
   var isOnUnixSocket = false
-  /// The node's id.
-  package var id = ""
   /// The cluster's feature level.
   var level = FeatureLevel.highest
-  /// The node's term.
-  package var term: UInt64 = 0
-  /// The index of the last applied log entry.
-  package var applied: UInt64 = 0
   /// The number of clients that are waiting for an element.
   package var waitingClients = 0
   /// Returns the descriptions of the node's other clients that use this protocol.
@@ -63,6 +45,7 @@ package struct NodeInfoFields: Sendable {
   var tracked = (clients: 0, keys: 0, prefixes: 0)
   /// Returns the users that the node knows.
   var users: @Sendable () -> UserTable = { UserTable() }
+  var standing: @Sendable () -> Standing = { Standing() }
   /// Returns the members as Sentinel and Cluster clients see them.
   var topology: @Sendable () -> RedisClusterTopology = { RedisClusterTopology() }
   /// The subscriptions of the node's clients.
@@ -77,6 +60,29 @@ package struct NodeInfoFields: Sendable {
   /// Returns the average remaining lifetime in each numbered database, given the number of keys that have one.
   var lifetimes: @Sendable (Int) -> [UInt64] = { _ in [] }
 
+  /// The facts that need the node's status, which takes longer to assemble than most commands take.
+  struct Standing {
+    var address = ""
+    var id = ""
+    var isLeader = false
+    var leaderAddress: String?
+    var leaderSilenceSeconds: UInt64?
+    /// The number of voters besides this node.
+    var otherVoters = 0
+    var members = 1
+    var dataBytes = 0
+    var term: UInt64 = 0
+    /// The index of the last applied log entry.
+    var applied: UInt64 = 0
+
+    var lines: Lines {
+      [
+        ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
+        ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
+      ]
+    }
+  }
+
   /// The facts for `INFO` that aren't part of ``NodeUsage``.
   struct Details {
     var peakDataBytes = 0
@@ -89,7 +95,6 @@ package struct NodeInfoFields: Sendable {
     var waits: [AdmissionWaitTotals] = []
     /// The number of keys that clients wait for.
     var awaitedKeys = 0
-    var leaderSilenceSeconds: UInt64?
     var sentSnapshots: UInt64 = 0
     var bytesToPeers: UInt64 = 0
     /// The end of the last backup in seconds since 1970. Without one, it's the node's start, as in Redis.
@@ -100,7 +105,7 @@ package struct NodeInfoFields: Sendable {
   }
 
   /// The address that the client has reached.
-  var localAddress: String { isOnUnixSocket ? clientAddress : address }
+  var localAddress: String { isOnUnixSocket ? clientAddress : standing().address }
 
   /// Creates facts with default values.
   package init() {}
@@ -124,16 +129,21 @@ extension NodeInfoFields {
   }
 
   static func text(of sections: [(String, Lines)]) -> String {
-    sections.map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
-      .joined(separator: "\r\n")
+    var text = ""
+    text.reserveCapacity(sections.reduce(0) { $0 + 32 * $1.1.count })
+    for (name, lines) in sections {
+      text += text.isEmpty ? "# \(name)\r\n" : "\r\n# \(name)\r\n"
+      for (field, value) in lines { for part in [field, ":", value, "\r\n"] { text += part } }
+    }
+    return text
   }
 
   private func sections(_ statistics: ClientStatistics, _ wants: (String) -> Bool) -> [(String, Lines)] {
-    let (usage, topology, details) = (usage(), topology(), details())
+    let (usage, topology, details, standing) = (usage(), topology(), details(), standing())
     return [
-      ("Server", server(usage, topology.mode)),
+      ("Server", server(usage, standing, mode: topology.mode.serverMode)),
       ("Clients", clients(statistics, details)),
-      ("Memory", wants("memory") ? memory(usage, details) : []),
+      ("Memory", wants("memory") ? memory(usage, details, dataBytes: standing.dataBytes) : []),
       ("Persistence", persistence(details, changes: usage.figures?.changes ?? 0)),
       (
         "Stats",
@@ -141,7 +151,8 @@ extension NodeInfoFields {
           + Self.refusals(statistics)
       ),
       (
-        "Replication", ReplicationRole(topology: topology, silenceSeconds: details.leaderSilenceSeconds).lines
+        "Replication",
+        ReplicationRole(topology: topology, silenceSeconds: standing.leaderSilenceSeconds).lines
       ),
       ("CPU", Self.processor(usage)),
       ("Modules", Self.modules),
@@ -149,7 +160,7 @@ extension NodeInfoFields {
       ("Errorstats", Self.errors(statistics.byCommand)),
       ("Latencystats", wants("latencystats") ? Self.latencies(statistics.byCommand) : []),
       ("Cluster", [("cluster_enabled", topology.mode == .cluster ? "1" : "0")]),
-      ("Raft", raft(details)),
+      ("Raft", standing.lines + Self.overload(details)),
       ("Keyspace", wants("keyspace") ? databases(usage) : []),
     ]
   }
@@ -159,7 +170,7 @@ extension NodeInfoFields {
     return [("module", "name=\(name),ver=\(version),api=1,filters=0,usedby=[],using=[],options=[]")]
   }
 
-  private func raft(_ details: Details) -> Lines {
+  private static func overload(_ details: Details) -> Lines {
     let drops: Lines = details.droppedClients.map { ("raft_dropped_clients_\($0.0)", "\($0.1)") }
     let waits: Lines = details.waits.map {
       (
@@ -167,24 +178,17 @@ extension NodeInfoFields {
         "requests=\($0.waiting),msec=\($0.milliseconds),rejected=\($0.rejected)"
       )
     }
-    return raftPosition + drops + waits
+    return drops + waits
   }
 
-  var raftPosition: Lines {
-    [
-      ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
-      ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
-    ]
-  }
-
-  func server(_ usage: NodeUsage, _ mode: AdvertisedRedisMode) -> Lines {
-    let port = address.split(separator: ":").last.map(String.init) ?? "0"
+  func server(_ usage: NodeUsage, _ standing: Standing, mode: String) -> Lines {
+    let port = standing.address.split(separator: ":").last.map(String.init) ?? "0"
     return [
-      ("redis_version", CommandTable.redisVersion(atLevel: level)), ("redis_mode", mode.serverMode),
+      ("redis_version", CommandTable.redisVersion(atLevel: level)), ("redis_mode", mode),
       ("os", "Linux"),
       ("arch_bits", "64"),
     ] + (usage.process.map { [("process_id", "\($0.id)")] } ?? []) + [
-      ("run_id", id), ("tcp_port", port), ("server_time_usec", "\(wallMicroseconds)"),
+      ("run_id", standing.id), ("tcp_port", port), ("server_time_usec", "\(wallMicroseconds)"),
       ("uptime_in_seconds", "\(uptimeSeconds)"), ("uptime_in_days", "\(uptimeSeconds / 86_400)"),
       ("server_name", "raftnode"),
     ]
@@ -200,7 +204,7 @@ extension NodeInfoFields {
 
   /// Returns the memory section. `used_memory` is the value that `maxmemory` limits. Both are those of the selected namespace if it
   /// has its own limit, because libraries compare them.
-  private func memory(_ usage: NodeUsage, _ details: Details) -> Lines {
+  private func memory(_ usage: NodeUsage, _ details: Details, dataBytes: Int) -> Lines {
     let size = Self.size
     let (resident, peak) = (usage.process?.residentBytes, max(details.peakDataBytes, dataBytes))
     let ownBytes = own.isEmpty ? nil : usage.figures?.record(of: namespace)?.usage.bytes

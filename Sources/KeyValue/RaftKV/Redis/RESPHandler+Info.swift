@@ -10,35 +10,26 @@ extension RESPHandler {
 
   /// Describes the node and this client.
   func facts() -> NodeInfoFields {
-    let status = replica.currentStatus
     var facts = NodeInfoFields()
-    facts.address = port.address(of: status.address, in: status)
     facts.clientAddress = connection.remoteAddress
     facts.isOnUnixSocket = connection.listener?.kind == .unixSocket
     facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
     facts.users = { [context] in context.access.knownUsers }
-    facts.isLeader = status.role == .leader
-    facts.leaderAddress = status.leaderAddress.map { port.address(of: $0, in: status) }
     facts.isLoading = isOutOfService
-    facts.members = status.members.count
-    facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
     facts.clientsMax = replica.clientConnectionsMax
-    facts.dataBytes = status.dataBytes
     facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: replica.chosenDataBytesMax)
     (facts.namespace, facts.own) = (namespace, limiter.settings(of: namespace))
     facts.uptimeSeconds =
       (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
     facts.wallMicroseconds = context.wallMicroseconds()
-    facts.isDurable = status.store == .durable
+    facts.isDurable = clients.isDurable
     (facts.isSynced, facts.isEncrypted) = (replica.isLogSynced, connection.isEncrypted)
-    facts.id = status.id.description
     facts.level = replica.committedLevel
-    facts.term = status.term.rawValue
-    facts.applied = status.appliedIndex.rawValue
+    facts.standing = { [self] in standing() }
     facts.usage = { [self] in usage() }
-    facts.details = { [self] in details(status) }
+    facts.details = { [self] in details() }
     facts.lifetimes = { [self] in clients.lifetimes.current(of: replica, count: $0) }
-    facts.topology = { [self] in clients.topology(status, of: replica, for: port) }
+    facts.topology = { [self] in clients.topology(replica.currentStatus, of: replica, for: port) }
     facts.channels = clients.channels
     facts.waitingClients = clients.waiting.count
     let table = clients.tracking.table
@@ -110,7 +101,8 @@ extension RESPHandler {
   private func description(at address: String) -> ClientDescription {
     var facts = NodeInfoFields()
     let now = connection.loop.milliseconds
-    (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
+    facts.standing = { NodeInfoFields.Standing(address: address) }
+    facts.clientAddress = connection.remoteAddress
     facts.isOnUnixSocket = connection.listener?.kind == .unixSocket
     (facts.clientSeconds, facts.idleSeconds) = (
       (now - connectedAt) / 1_000, (now - max(client.arrival, connectedAt)) / 1_000
@@ -118,7 +110,18 @@ extension RESPHandler {
     return client.description(facts)
   }
 
-  private func details(_ status: NodeStatus) -> NodeInfoFields.Details {
+  private func standing() -> NodeInfoFields.Standing {
+    let status = replica.currentStatus
+    return NodeInfoFields.Standing(
+      address: port.address(of: status.address, in: status), id: status.id.description,
+      isLeader: status.role == .leader,
+      leaderAddress: status.leaderAddress.map { port.address(of: $0, in: status) },
+      leaderSilenceSeconds: status.silenceMilliseconds.map { $0 / 1_000 },
+      otherVoters: status.members.count { $0.isVoter && $0.id != status.id }, members: status.members.count,
+      dataBytes: status.dataBytes, term: status.term.rawValue, applied: status.appliedIndex.rawValue)
+  }
+
+  private func details() -> NodeInfoFields.Details {
     var details = NodeInfoFields.Details()
     (details.peakDataBytes, details.clientBytes) = (replica.dataSize.peakBytes, context.memory.bytes)
     details.memory = { [replica] in
@@ -128,7 +131,6 @@ extension RESPHandler {
     details.droppedClients = replica.droppedClients.counts
     details.waits = admission.figures
     details.awaitedKeys = clients.waiting.keyCount
-    details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }
     let metrics = replica.currentMetrics
     details.sentSnapshots = metrics.sentSnapshots
     details.bytesToPeers = metrics.peers.reduce(0) { $0 &+ $1.sentBytes }

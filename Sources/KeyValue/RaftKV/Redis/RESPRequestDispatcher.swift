@@ -411,8 +411,10 @@ final class RESPRequestDispatcher {
     case "hello":
       if !gate.isLoggedIn, let text = accessRefusalText() { return .error(text) }
       let node = facts()
+      let role = ReplicationRole(topology: node.topology())
       return session.hello(
-        request, id: id, isLoggedIn: gate.isLoggedIn, topology: node.topology(), level: node.level)
+        request, id: id, isLoggedIn: gate.isLoggedIn,
+        as: .data(role.topology.mode, isMaster: role.isMaster, level: node.level))
     // If a password is needed, AUTH is an operation of its own.
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)

@@ -72,10 +72,13 @@ extension RESPSession {
     database = NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) ?? 0
   }
 
-  mutating func hello(
-    _ request: Words, id: UInt64, isLoggedIn: Bool, topology: RedisClusterTopology,
-    level: UInt8 = FeatureLevel.highest
-  ) -> Reply {
+  /// The kind of server that answers HELLO.
+  enum Server {
+    case sentinel
+    case data(AdvertisedRedisMode, isMaster: Bool, level: UInt8)
+  }
+
+  mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, as server: Server) -> Reply {
     var version = self.version
     if request.count > 1 {
       guard let asked = NumberText.integer(request[1]) else {
@@ -98,14 +101,23 @@ extension RESPSession {
     }
     guard isLoggedIn else { return .error(Self.helloNeedsLogin) }
     self.version = version
-    return .map([
-      .init(.bulk("server"), .bulk("redis")),
-      .init(.bulk("version"), .bulk(CommandTable.redisVersion(atLevel: level))),
-      .init(.bulk("proto"), .integer(Int64(version))), .init(.bulk("id"), .integer(Int64(id))),
-      .init(.bulk("mode"), .bulk(topology.mode.serverMode)),
-      .init(.bulk("role"), .bulk(ReplicationRole(topology: topology).isMaster ? "master" : "replica")),
-      .init(.bulk("modules"), ServerCommands.moduleList),
-    ])
+    let (level, description): (UInt8, [(String, Reply)]) =
+      switch server {
+      case .sentinel: (FeatureLevel.highest, [("mode", .bulk("sentinel")), ("modules", .array([]))])
+      case .data(let mode, let isMaster, let level):
+        (
+          level,
+          [
+            ("mode", .bulk(mode.serverMode)), ("role", .bulk(isMaster ? "master" : "replica")),
+            ("modules", ServerCommands.moduleList),
+          ]
+        )
+      }
+    let fields: [(String, Reply)] = [
+      ("server", .bulk("redis")), ("version", .bulk(CommandTable.redisVersion(atLevel: level))),
+      ("proto", .integer(Int64(version))), ("id", .integer(Int64(id))),
+    ]
+    return .map((fields + description).map { .init(.bulk($0), $1) })
   }
 
   mutating func setInfo(_ request: Words) -> Reply {

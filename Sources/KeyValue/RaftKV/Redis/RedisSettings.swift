@@ -53,12 +53,20 @@ package final class RedisSettings: @unchecked Sendable {
     return parsed ?? NotifyKeyspaceEventsFlags()
   }
 
-  /// Returns all settings by name, for such a namespace.
-  func all(for own: NamespaceSettings) -> [(String, String)] {
-    (remembered + [
-      ("notify-keyspace-events", notices(for: own).text), ("slowlog-log-slower-than", "\(slowMicroseconds)"),
-      ("slowlog-max-len", "\(slowCountMax)"), ("timeout", "\(idleSeconds)"),
-    ]).sorted { $0.0 < $1.0 }
+  /// The names of all settings, in order.
+  static let names =
+    (ignored.map(\.0) + ["notify-keyspace-events", "slowlog-log-slower-than", "slowlog-max-len", "timeout"])
+    .sorted()
+
+  /// Returns the value of a setting for such a namespace; nil if there is none of this name.
+  func value(of name: String, for own: NamespaceSettings) -> String? {
+    switch name {
+    case "notify-keyspace-events": notices(for: own).text
+    case "slowlog-log-slower-than": "\(slowMicroseconds)"
+    case "slowlog-max-len": "\(slowCountMax)"
+    case "timeout": "\(idleSeconds)"
+    default: remembered.first { $0.0 == name }?.1
+    }
   }
 
   /// Changes several settings at once, or none.

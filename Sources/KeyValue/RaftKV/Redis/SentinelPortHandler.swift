@@ -139,8 +139,9 @@ final class SentinelPortHandler: BaseClientHandler, @unchecked Sendable {
       member.sentinelAddress.flatMap { RedisClusterTopology.Node(member, at: $0, in: status) }
     }
     var facts = NodeInfoFields()
-    facts.address = connection.listener?.announced?.description ?? ""
-    (facts.id, facts.wallMicroseconds) = (status.id.description, context.wallMicroseconds())
+    let address = connection.listener?.announced?.description ?? ""
+    facts.standing = { [id = status.id] in NodeInfoFields.Standing(address: address, id: id.description) }
+    facts.wallMicroseconds = context.wallMicroseconds()
     facts.uptimeSeconds = (now - min(context.startedAt, now)) / 1_000
     facts.topology = { [topology] in topology }
     return facts

@@ -73,12 +73,7 @@ struct SentinelPortSession {
     var words = Array(request)
     let login = stride(from: 2, to: words.count - 2, by: 2).first { words[$0].lowered == "auth" }
     if let login { words.removeSubrange(login..<login + 3) }
-    let reply = session.hello(Words(words), id: id, isLoggedIn: true, topology: RedisClusterTopology())
-    guard case .map(let fields) = reply else { return reply }
-    return .map(
-      fields.filter { $0.key != .bulk("role") }
-        .map { $0.key == .bulk("mode") ? .init($0.key, .bulk("sentinel")) : $0 }
-        .map { $0.key == .bulk("modules") ? .init($0.key, .array([])) : $0 })
+    return session.hello(Words(words), id: id, isLoggedIn: true, as: .sentinel)
   }
 
   private mutating func client(_ request: Words) -> Reply {
@@ -96,9 +91,7 @@ struct SentinelPortSession {
 
   private func information(_ sections: [String], _ facts: NodeInfoFields) -> Reply {
     let topology = facts.topology()
-    let server = facts.server(NodeUsage(), topology.mode).map {
-      $0.0 == "redis_mode" ? ($0.0, "sentinel") : $0
-    }
+    let server = facts.server(NodeUsage(), facts.standing(), mode: "sentinel")
     var masters = [("sentinel_masters", topology.master == nil ? "0" : "1"), ("sentinel_tilt", "0")]
     if let master = topology.master {
       let counts = "slaves=\(topology.replicas.count),sentinels=\(topology.sentinels.count)"

@@ -56,7 +56,7 @@ struct ServerCommands: Sendable {
       return .error("ERR timeout is not an integer or out of range")
     }
     guard timeout >= 0 else { return .error("ERR timeout is negative") }
-    let others = Reply.integer(Int64((facts.otherVoters + 1) / 2))
+    let others = Reply.integer(Int64((facts.standing().otherVoters + 1) / 2))
     guard countsDisks else { return others }
     guard facts.isDurable || first == 0 else {
       return .error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
@@ -69,40 +69,46 @@ struct ServerCommands: Sendable {
   }
 
   /// The modules, as MODULE LIST and HELLO show them.
-  static var moduleList: Reply {
+  static let moduleList: Reply = {
     let (name, version) = CommandTable.documentModule
     let fields: [(String, Reply)] = [
       ("name", .bulk(name)), ("ver", .integer(Int64(version))), ("path", .bulk("")), ("args", .array([])),
     ]
     return .array([.map(fields.map { .init(.bulk($0), $1) })])
-  }
+  }()
 
   // MARK: - CONFIG
 
-  /// Returns the settings that programs query at startup, based on the node's options, and the ones that can
-  /// be changed.
-  func allSettings(_ facts: NodeInfoFields) -> [(String, String)] {
+  /// The settings that programs query at startup, based on the node's options, and the ones that can be changed.
+  private static let settingNames =
+    [
+      "appendonly", "databases", "maxclients", "maxmemory", "maxmemory-policy", "proto-max-bulk-len", "save",
+      "cluster-enabled", ClusterSetting.keepVersions.name,
+    ] + RedisSettings.names
+
+  /// Returns the value of a setting; nil if the client has none of this name.
+  func setting(_ name: String, _ facts: NodeInfoFields) -> Bytes? {
     let cluster = settings.cluster()
-    let mode = cluster.redisMode
-    let kind = mode == .mixed ? [] : [("cluster-enabled", mode == .cluster ? "yes" : "no")]
-    let versions =
-      facts.owned == nil ? [] : [(ClusterSetting.keepVersions.name, "\(facts.own.keptVersions ?? 0)")]
-    return [
-      ("appendonly", facts.isDurable ? "yes" : "no"),
-      ("databases", "\(facts.owned == nil ? cluster[.databases] : 1)"),
-      ("maxclients", "\(facts.clientsMax)"),
-      ("maxmemory", "\(facts.own.bytesMax ?? facts.dataBytesMax ?? 0)"),
-      ("maxmemory-policy", (facts.own.policy ?? cluster.policy).name),
-      ("proto-max-bulk-len", "\(min(options.valueBytesMax, cluster[.valueLimit]))"), ("save", ""),
-    ] + kind + versions + settings.all(for: facts.own)
+    let text: String? =
+      switch name {
+      case "appendonly": facts.isDurable ? "yes" : "no"
+      case "databases": "\(facts.owned == nil ? cluster[.databases] : 1)"
+      case "maxclients": "\(facts.clientsMax)"
+      case "maxmemory": "\(facts.own.bytesMax ?? facts.dataBytesMax ?? 0)"
+      case "maxmemory-policy": (facts.own.policy ?? cluster.policy).name
+      case "proto-max-bulk-len": "\(min(options.valueBytesMax, cluster[.valueLimit]))"
+      case "save": ""
+      case "cluster-enabled" where cluster.redisMode != .mixed: cluster.redisMode == .cluster ? "yes" : "no"
+      case ClusterSetting.keepVersions.name where facts.owned != nil: "\(facts.own.keptVersions ?? 0)"
+      default: settings.value(of: name, for: facts.own)
+      }
+    return text.map { Bytes($0.utf8) }
   }
 
   private func config(_ request: Words, _ facts: () -> NodeInfoFields) -> Reply {
     switch (request[1].lowered, request.count) {
     case ("get", 67...): return .error("ERR CONFIG GET takes at most 64 patterns")
-    case ("get", 3...):
-      let found = Self.choose(Array(request.dropFirst(2)), of: allSettings(facts()))
-      return .map(found.map { .init(.bulk($0.0), .bulk($0.1)) })
+    case ("get", 3...): return settings(matching: request, facts())
     case ("resetstat", 2):
       let facts = facts()
       let figures = facts.usage().figures
@@ -115,12 +121,11 @@ struct ServerCommands: Sendable {
     case ("set", 131...): return .error("ERR CONFIG SET takes at most 64 settings")
     case ("set", 4...) where request.count % 2 == 0:
       let facts = facts()
-      let now = allSettings(facts)
       // Setting an option to its current value always succeeds, even if the option is read-only.
       let pairs = stride(from: 2, to: request.count, by: 2).map {
         (request[$0].lowered, request[$0 + 1])
       }
-      .filter { name, value in !now.contains { $0.0 == name && Bytes($0.1.utf8) == value } }
+      .filter { name, value in setting(name, facts) != value }
       guard facts.owned == nil else { return Self.reply(toOwnersChangeOf: pairs) }
       return settings.set(pairs).map { .error($0) } ?? .ok
     case ("rewrite", 2):
@@ -146,19 +151,24 @@ struct ServerCommands: Sendable {
 
   /// Returns the selected settings, each only once. A setting requested by name keeps the spelling of the
   /// request.
-  private static func choose(
-    _ words: [Bytes], of settings: [(String, String)]
-  ) -> [(String, String)] {
-    var found: [(String, String)] = []
-    for word in words {
-      let pattern = GlobPattern(Bytes(word.lowered.utf8))
+  private func settings(matching request: Words, _ facts: NodeInfoFields) -> Reply {
+    var found: [(name: String, shown: Bytes, value: Bytes)] = []
+    func add(_ name: String, as shown: Bytes) {
+      guard !found.contains(where: { $0.name == name }), let value = setting(name, facts) else { return }
+      found.append((name, shown, value))
+    }
+    for word in request.dropFirst(2) {
       let isPattern = word.contains { "*?[".utf8.contains($0) }
-      for (name, value) in settings where pattern.matches(Bytes(name.utf8)) {
-        guard !found.contains(where: { $0.0.lowercased() == name }) else { continue }
-        found.append((isPattern ? name : String(decoding: word, as: UTF8.self), value))
+      guard isPattern || word.contains(UInt8(ascii: "\\")) else {
+        add(word.lowered, as: word)
+        continue
+      }
+      let pattern = GlobPattern(Bytes(word.lowered.utf8))
+      for name in Self.settingNames where pattern.matches(Bytes(name.utf8)) {
+        add(name, as: isPattern ? Bytes(name.utf8) : word)
       }
     }
-    return found
+    return .map(found.map { .init(.bulk($0.shown), .bulk($0.value)) })
   }
 
   // MARK: - SLOWLOG and LATENCY

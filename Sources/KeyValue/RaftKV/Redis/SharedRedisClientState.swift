@@ -29,6 +29,8 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   var announcesOwnSite = false
   /// The backups as last seen. They stand in while a long command holds the state machine.
   private(set) var backups: BackupState?
+  /// Whether the node stores data on disk.
+  private(set) var isDurable = false
   private var master = NamedMaster()
   /// The clients of the sentinel port. They share nothing with the others.
   var sentinelClients: [UInt64: SentinelPortHandler] = [:]
@@ -71,6 +73,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   /// Connects the idle timeout, the subscribers and the deliveries to the replica, once.
   func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
+    isDurable = replica.currentStatus.store == .durable
     settings.isStopping = { [weak replica] in replica?.isStopping ?? true }
     settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
     settings.timer = (replica.shortcuts as? KeyValueFastPaths)?.timeCalls {
