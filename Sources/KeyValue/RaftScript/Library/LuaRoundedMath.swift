@@ -8,16 +8,16 @@ enum LuaRoundedMath {
     [
       simple("acos") { abs($0) <= 1 ? angle(cosine(ofSine: $0), DoubleDouble($0)) : .nan },
       simple("asin") { $0 == 0 ? $0 : abs($0) <= 1 ? angle(DoubleDouble($0), cosine(ofSine: $0)) : .nan },
-      simple("atan") { arctangent($0, 1) }, simple("cos") { onCircle($0) { $0.cosine } },
-      simple("cosh") { hyperbola($0).cosine },
+      simple("atan") { arctangent($0, 1) }, simple("cos") { sine($0, quarters: 1) },
+      simple("cosh") { onHyperbola($0, .cosine) },
       simple("deg") { $0 / (.pi / 180) },
-      simple("exp") { quickExponential(DoubleDouble($0)) ?? exponential(DoubleDouble($0)) },
-      simple("log") { logarithm($0, dividedBy: 1) },
-      simple("log10") { logarithm($0, dividedBy: logarithmOf10) },
-      simple("rad") { $0 * (.pi / 180) }, simple("sin") { $0 == 0 ? $0 : onCircle($0) { $0.sine } },
-      simple("sinh") { hyperbola($0).sine },
-      simple("tan") { $0 == 0 ? $0 : onCircle($0) { $0.sine / $0.cosine } },
-      simple("tanh") { hyperbola($0).tangent },
+      simple("exp") { exponential(DoubleDouble($0)) },
+      simple("log") { logarithm($0) { $0 } },
+      simple("log10") { logarithm($0) { $0 / logarithmOf10 } },
+      simple("rad") { $0 * (.pi / 180) }, simple("sin") { $0 == 0 ? $0 : sine($0, quarters: 0) },
+      simple("sinh") { onHyperbola($0, .sine) },
+      simple("tan") { $0 == 0 ? $0 : tangent($0) },
+      simple("tanh") { onHyperbola($0, .tangent) },
       .init("atan2", arctangentOfTwo), .init("pow", powerOfTwoNumbers),
     ]
   }
@@ -61,6 +61,7 @@ enum LuaRoundedMath {
   }
 
   private static func exponential(_ x: DoubleDouble) -> Double {
+    if let quick = quickExponential(x) { return quick }
     guard abs(x.high) < 800 else { return LuaMath.exponential(x.high) }
     let (rest, exponent) = growth(x)
     return rest.scaled(by: exponent)
@@ -80,10 +81,12 @@ enum LuaRoundedMath {
     return logarithmOf2 * DoubleDouble(Double(exponent)) + guess + (DoubleDouble(rest) * series(-guess) - 1)
   }
 
-  private static func logarithm(_ x: Double, dividedBy divisor: DoubleDouble) -> Double {
+  @inline(__always) private static func logarithm(_ x: Double, _ scale: (DoubleDouble) -> DoubleDouble)
+    -> Double
+  {
     guard x > 0, x.isFinite else { return LuaMath.logarithm(x) }
-    return LuaMathEstimate.logarithm(x).flatMap { LuaMathEstimate.rounded($0 / divisor) }
-      ?? (logarithm(x) / divisor).high
+    return LuaMathEstimate.logarithm(x).flatMap { LuaMathEstimate.rounded(scale($0)) }
+      ?? scale(logarithm(x)).high
   }
 
   static func power(_ base: Double, _ exponent: Double, _ run: LuaRun) throws(LuaError) -> Double {
@@ -97,7 +100,7 @@ enum LuaRoundedMath {
     if exponent == 0 || base == 1 { return 1 }
     if base.isNaN || exponent.isNaN || base < 0 && base.isFinite && !isWhole { return .nan }
     // Larger numbers are even, and finding their remainder takes up to a thousand steps.
-    let isOdd = abs(exponent) < 0x1p53 && abs(exponent.truncatingRemainder(dividingBy: 2)) == 1
+    let isOdd = isWhole && abs(exponent) < 0x1p53 && abs(exponent.truncatingRemainder(dividingBy: 2)) == 1
     let sign: Double = base.sign == .minus && isOdd ? -1 : 1
     if base == -1 { return sign }
     // The bound keeps the product below finite. Any other base is out of range long before it.
@@ -115,17 +118,29 @@ enum LuaRoundedMath {
     return sign * (quick ?? exponential(logarithm(abs(base)) * DoubleDouble(exponent)))
   }
 
-  private static func hyperbola(_ x: Double) -> (sine: Double, cosine: Double, tangent: Double) {
-    guard abs(x) > 0x1p-30 else { return (x, x.isNaN ? x : 1, x) }
-    let sign: Double = x < 0 ? -1 : 1
+  private enum Hyperbolic { case sine, cosine, tangent }
+
+  private static func onHyperbola(_ x: Double, _ function: Hyperbolic) -> Double {
+    guard abs(x) > 0x1p-30 else { return function == .cosine && !x.isNaN ? 1 : x }
     guard abs(x) < 40 else {
-      let half = x.isFinite ? exponential(DoubleDouble(abs(x)) - logarithmOf2) : .infinity
-      return (sign * half, half, sign)
+      let size =
+        function == .tangent ? 1 : x.isFinite ? exponential(DoubleDouble(abs(x)) - logarithmOf2) : .infinity
+      return x < 0 && function != .cosine ? -size : size
     }
-    let (rest, exponent) = growth(DoubleDouble(x))
-    let up = rest * DoubleDouble(DoubleDouble(1).scaled(by: exponent))
+    func power(_ growth: (rest: DoubleDouble, exponent: Int)) -> DoubleDouble {
+      growth.rest * DoubleDouble(DoubleDouble(1).scaled(by: growth.exponent))
+    }
+    // The estimate expands the fractions by `e^x`. Near 0, their difference magnifies its error by about 1 / x.
+    if let up = LuaMathEstimate.growth(DoubleDouble(x)).map(power), case let square = up * up,
+      let quick = LuaMathEstimate.rounded(
+        (function == .cosine ? square + 1 : square - 1) / (function == .tangent ? square + 1 : up * 2),
+        spread: function == .cosine ? 0 : 0x1p-64 / abs(x))
+    {
+      return quick
+    }
+    let up = power(growth(DoubleDouble(x)))
     let (sine, cosine) = (up - 1 / up, up + 1 / up)
-    return (sine.high / 2, cosine.high / 2, (sine / cosine).high)
+    return function == .tangent ? (sine / cosine).high : (function == .sine ? sine : cosine).high / 2
   }
 
   // MARK: - Angles
@@ -158,10 +173,16 @@ enum LuaRoundedMath {
     }
   }
 
-  /// Rounds a function of the sine and cosine, whose relative error is at most the sum of theirs.
-  @inline(__always) private static func onCircle(_ x: Double, _ function: (Circle) -> DoubleDouble) -> Double
-  {
-    LuaMathEstimate.circle(x).flatMap { LuaMathEstimate.rounded(function($0)) } ?? function(circle(x)).high
+  private static func sine(_ x: Double, quarters: Int) -> Double {
+    LuaMathEstimate.sine(x, quarters: quarters).flatMap { LuaMathEstimate.rounded($0) }
+      ?? turned(circle(x), by: quarters).sine.high
+  }
+
+  private static func tangent(_ x: Double) -> Double {
+    let (sine, cosine) = (LuaMathEstimate.sine(x, quarters: 0), LuaMathEstimate.sine(x, quarters: 1))
+    if let sine, let cosine, let quick = LuaMathEstimate.rounded(sine / cosine) { return quick }
+    let exact = circle(x)
+    return (exact.sine / exact.cosine).high
   }
 
   private static func cosine(ofSine x: Double) -> DoubleDouble {
@@ -181,12 +202,15 @@ enum LuaRoundedMath {
       DoubleDouble(DoubleDouble(y).scaled(by: exponent)), DoubleDouble(DoubleDouble(x).scaled(by: exponent)))
   }
 
-  /// Returns the angle of a point near the unit circle, by one step of Newton's method.
   private static func angle(_ y: DoubleDouble, _ x: DoubleDouble) -> Double {
+    LuaMathEstimate.angle(y, x).flatMap { LuaMathEstimate.rounded($0) } ?? longAngle(y, x).high
+  }
+
+  /// Returns the angle of a point near the unit circle, by one step of Newton's method.
+  static func longAngle(_ y: DoubleDouble, _ x: DoubleDouble) -> DoubleDouble {
     var guess = LuaMath.arctangent(y.high / abs(x.high))
     if x.high < 0 { guess = (y.high < 0 ? -.pi : .pi) - guess }
-    return onCircle(guess) {
-      DoubleDouble(guess) + (y * $0.cosine - x * $0.sine) / (x * $0.cosine + y * $0.sine)
-    }
+    let (sine, cosine) = circle(guess)
+    return DoubleDouble(guess) + (y * cosine - x * sine) / (x * cosine + y * sine)
   }
 }
