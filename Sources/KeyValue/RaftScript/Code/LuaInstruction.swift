@@ -16,6 +16,7 @@ struct LuaInstruction {
     case makeCell, loadCell, storeCell
     /// Accesses to the captured variable with the number `detail`.
     case loadOuter, storeOuter
+    /// With `flag`, the next instruction indexes the value with a constant, and no other one reads it.
     case loadGlobal, storeGlobal
     /// `target = left[right]`. The key of a field is a short constant string.
     case loadIndex, loadField
@@ -56,7 +57,7 @@ struct LuaInstruction {
   }
 
   let operation: Operation
-  let flag: Bool
+  var flag: Bool
   /// The place in ``LuaRun/guesses`` for a name.
   let guess: UInt8
   var target: Int32

@@ -69,7 +69,7 @@ final class LuaInstructionEmitter {
     guard operand < 0, case .string(let name) = constants[~operand], name.count <= Self.nameBytesMax else {
       return nil
     }
-    return name.reduce(0) { $0 &* 37 &+ $1 } % UInt8(LuaRun.guessCount)
+    return name.reduce(0) { $0 &* 37 &+ $1 }
   }
 
   // MARK: - Instructions
@@ -101,6 +101,8 @@ final class LuaInstructionEmitter {
       add(.move, variable.slot, operand)
     }
   }
+
+  func flagLastInstruction() { instructions[instructions.count - 1].flag = true }
 
   /// Loads the value at a key. `source` is the expression that the object came from.
   func load(_ key: Int, of object: Int, _ source: LuaExpression, to target: Int, line: Int) {

@@ -72,10 +72,10 @@ enum LuaBaseLibrary {
   // MARK: - Tables
 
   private static func next(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let table = try run.table(arguments, 0)
+    let table = try run.borrowTable(arguments, 0)
     let key = arguments.count > 1 ? arguments[1].borrowed : .nil
-    guard let place = try place(after: key, in: .passUnretained(table), run) else { return run.results(.nil) }
-    return run.results(table.key(at: place), table.value(at: place))
+    guard let place = try place(after: key, in: table, run) else { return run.results(.nil) }
+    return run.results(table.use { $0.key(at: place) }, table.use { $0.value(at: place) })
   }
 
   /// Returns the position of the next pair for `pairs`, or nil after the last one.
@@ -135,9 +135,10 @@ enum LuaBaseLibrary {
   }
 
   private static func rawGet(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let key = try run.any(arguments, 1)
+    guard arguments.count > 1 else { throw run.badArgument(1, "value expected") }
+    let key = arguments[1].borrowed
     try run.charge(8 * key.length)
-    return run.results(try run.table(arguments, 0)[key])
+    return run.results(try run.borrowTable(arguments, 0).use { $0.value(for: key) })
   }
 
   private static func rawSet(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
@@ -149,14 +150,16 @@ enum LuaBaseLibrary {
   private static let unpackedMax = 8_000
 
   private static func unpack(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let table = try run.table(arguments, 0)
+    let table = try run.borrowTable(arguments, 0)
     let first = try run.integer(arguments, 1, default: 1)
-    let last = try run.integer(arguments, 2, default: table.count)
+    let last = try run.integer(arguments, 2, default: table.use { $0.count })
     guard first <= last else { return .none }
     let (distance, isTooFar) = last.subtractingReportingOverflow(first)
     guard !isTooFar, distance < unpackedMax else { throw run.failure("too many results to unpack") }
     try run.charge(LuaExecutionCost.item * (distance + 1))
-    return run.results(count: distance + 1) { table[.number(Double(first + $0))] }
+    return run.results(count: distance + 1) { offset in
+      table.use { $0.value(for: .number(Double(first + offset))) }
+    }
   }
 
   private static func select(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {

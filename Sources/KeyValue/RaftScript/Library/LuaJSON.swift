@@ -170,14 +170,11 @@ enum LuaJSON {
   // MARK: - Reading
 
   private static func decode(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let value = try run.string(arguments, 0).lendText { text throws(LuaError) in
-      var reader = Reader(text: text, run: run)
-      try run.charge(16 * text.count)
-      let value = try reader.read(depth: 0)
-      reader.skipSpace()
-      guard reader.place == text.count else { throw reader.failure("the end") }
-      return value
-    }
+    var reader = Reader(text: try run.borrowString(arguments, 0), run: run)
+    try run.charge(16 * reader.text.count)
+    let value = try reader.read(depth: 0)
+    reader.skipSpace()
+    guard reader.place == reader.text.count else { throw reader.failure("the end") }
     return run.results(value)
   }
 

@@ -107,9 +107,22 @@ extension LuaRun {
     return LuaNumber.text(number)
   }
 
+  /// Returns the same without counting a reference. It is valid until the function returns, and replaces a number.
+  @inline(__always) func borrowString(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> LuaText {
+    if place < arguments.count, let text = arguments[place].borrowedString { return text }
+    arguments.replace(place, with: .string(try string(arguments, place)))
+    return arguments[place].borrowedString ?? LuaText("")
+  }
+
   /// Returns the argument at `place` as a number.
-  package func number(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> Double {
+  @inline(__always) package func number(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> Double {
     if place < arguments.count, case .number(let number) = arguments[place] { return number }
+    return try convertedNumber(arguments, place)
+  }
+
+  @inline(never) private func convertedNumber(_ arguments: LuaArguments, _ place: Int) throws(LuaError)
+    -> Double
+  {
     guard place < arguments.count, let number = try number(arguments[place]) else {
       throw badType(arguments, place, "number")
     }
@@ -125,7 +138,13 @@ extension LuaRun {
 
   /// Returns the argument at `place` as a table.
   func table(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> LuaTable {
-    guard place < arguments.count, case .table(let table) = arguments[place] else {
+    try borrowTable(arguments, place).takeUnretainedValue()
+  }
+
+  @inline(__always) func borrowTable(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> Unmanaged<
+    LuaTable
+  > {
+    guard place < arguments.count, case .table(let table) = arguments[place].borrowed else {
       throw badType(arguments, place, "table")
     }
     return table

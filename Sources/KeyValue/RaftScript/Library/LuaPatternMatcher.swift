@@ -23,43 +23,45 @@ struct LuaPatternMatcher: ~Copyable {
   private let run: LuaRun
   private var captures: [Capture] = []
   private var depth = 0
+  /// The result of ``requiredClass()``, once an attempt has failed.
+  private var firstClass: Range<Int>?
   /// Whether the pattern matches only at the start of the search.
   let isAnchored: Bool
 
-  /// Lends a search to `body`.
-  @inline(__always) static func search<Value>(
-    for pattern: Bytes, in text: Bytes, _ run: LuaRun, _ body: (inout Self) throws(LuaError) -> Value
-  ) throws(LuaError) -> Value {
-    try pattern.lendText { pattern throws(LuaError) in
-      try text.lendText { text throws(LuaError) in
-        var search = Self(pattern, in: text, run)
-        return try body(&search)
-      }
-    }
-  }
-
-  private init(_ pattern: LuaText, in text: LuaText, _ run: LuaRun) {
+  init(_ pattern: LuaText, in text: LuaText, _ run: LuaRun) {
     isAnchored = pattern.first == UInt8(ascii: "^")
     self.pattern = isAnchored ? pattern.part(1..<pattern.count) : pattern
     self.text = text
     self.run = run
   }
 
-  /// Returns the first match from `start` on.
-  mutating func find(from start: Int) throws(LuaError) -> Range<Int>? {
+  /// Returns the first match from `start` on. Each position at which it may begin costs `units` more.
+  mutating func find(from start: Int, charging units: Int = 0) throws(LuaError) -> Range<Int>? {
     var place = start
+    while !captures.isEmpty { captures.removeLast() }
     while place <= text.count {
-      if let end = try match(at: place) { return place..<end }
+      try run.charge(units)
+      if let end = try match(place, 0) { return place..<end }
       if isAnchored { return nil }
       place += 1
+      if firstClass == nil { firstClass = try requiredClass() }
+      guard let first = firstClass, !first.isEmpty else { continue }
+      // These are the charges of an attempt that fails at its first comparison.
+      let attempt = LuaExecutionCost.item * (first.lowerBound + 1) + unitsToRead(first) + 4 * first.count
+      place = try skip(from: place, first.lowerBound, first.upperBound, while: false, units: units + attempt)
     }
     return nil
   }
 
-  /// Returns the end of the match that begins at `place`.
-  mutating func match(at place: Int) throws(LuaError) -> Int? {
-    while !captures.isEmpty { captures.removeLast() }
-    return try match(place, 0)
+  /// Returns the class that follows the opening parentheses, if no match can do without it. Otherwise, the range is empty.
+  private func requiredClass() throws(LuaError) -> Range<Int> {
+    guard let item = pattern.firstIndex(where: { $0 != UInt8(ascii: "(") }) else { return 0..<0 }
+    let end = try endOfClass(item)
+    let suffix = Unicode.Scalar(end < pattern.count ? pattern[end] : 0)
+    return switch (Unicode.Scalar(pattern[item]), Unicode.Scalar(pattern[end - 1])) {
+    case (")", _), ("$", _), ("%", "b"), ("%", "f"), ("%", "0"..."9"): 0..<0
+    default: suffix == "?" || suffix == "*" || suffix == "-" ? 0..<0 : item..<end
+    }
   }
 
   /// Adds the captures to some results, or the whole match if there are none.
@@ -117,6 +119,7 @@ struct LuaPatternMatcher: ~Copyable {
       default: break
       }
       let end = try endOfClass(item)
+      try run.charge(unitsToRead(item..<end))
       let suffix = end < pattern.count ? pattern[end] : 0
       switch suffix {
       case UInt8(ascii: "?"):
@@ -135,11 +138,8 @@ struct LuaPatternMatcher: ~Copyable {
 
   /// Takes as many repetitions as possible, and then fewer until the rest matches.
   private mutating func longest(_ start: Int, _ item: Int, _ end: Int) throws(LuaError) -> Int? {
-    var place = start
-    while try matches(place, item, end) {
-      try run.charge(LuaExecutionCost.item)
-      place += 1
-    }
+    var place = try skip(from: start, item, end, while: true, units: LuaExecutionCost.item + 4 * (end - item))
+    try run.charge(4 * (end - item))
     while place >= start {
       try run.charge(LuaExecutionCost.item)
       if let rest = try match(place, end + 1) { return rest }
@@ -204,7 +204,7 @@ struct LuaPatternMatcher: ~Copyable {
       throw run.failure("missing '[' after '%f' in pattern")
     }
     let end = try endOfClass(item + 2)
-    try run.charge(8 * (end - item))
+    try run.charge(unitsToRead(item + 2..<end) + 8 * (end - item))
     let (before, here) = (place > 0 ? text[place - 1] : 0, place < text.count ? text[place] : 0)
     return !isInSet(before, item + 2, end) && isInSet(here, item + 2, end) ? end : nil
   }
@@ -224,7 +224,7 @@ struct LuaPatternMatcher: ~Copyable {
   // MARK: - Classes
 
   /// Returns the end of the character class that begins at `item`.
-  private func endOfClass(_ item: Int) throws(LuaError) -> Int {
+  @inline(__always) private func endOfClass(_ item: Int) throws(LuaError) -> Int {
     if pattern[item] == Self.escape {
       guard item + 1 < pattern.count else { throw run.failure("malformed pattern (ends with '%')") }
       return item + 2
@@ -237,14 +237,32 @@ struct LuaPatternMatcher: ~Copyable {
       guard place < pattern.count else { throw run.failure("malformed pattern (missing ']')") }
       place += pattern[place] == Self.escape ? 2 : 1
     } while place >= pattern.count || pattern[place] != UInt8(ascii: "]")
-    try run.charge(4 * (place - item))
     return place + 1
   }
 
-  private func matches(_ place: Int, _ item: Int, _ end: Int) throws(LuaError) -> Bool {
+  /// Returns the cost of finding the end of a class.
+  @inline(__always) private func unitsToRead(_ items: Range<Int>) -> Int {
+    pattern[items.lowerBound] == UInt8(ascii: "[") ? 4 * (items.count - 1) : 0
+  }
+
+  /// Passes the bytes that are in a class, or those that aren't, and charges `units` for each.
+  @inline(__always) private func skip(from start: Int, _ item: Int, _ end: Int, while isIn: Bool, units: Int)
+    throws(LuaError) -> Int
+  {
+    var (place, spent) = (start, 0)
+    while place < text.count, spent <= run.unitsLeft, contains(text[place], item, end) == isIn {
+      (place, spent) = (place &+ 1, spent + units)
+    }
+    try run.charge(spent)
+    return place
+  }
+
+  @inline(__always) private func matches(_ place: Int, _ item: Int, _ end: Int) throws(LuaError) -> Bool {
     try run.charge(4 * (end - item))
-    guard place < text.count else { return false }
-    let byte = text[place]
+    return place < text.count && contains(text[place], item, end)
+  }
+
+  @inline(__always) private func contains(_ byte: UInt8, _ item: Int, _ end: Int) -> Bool {
     switch pattern[item] {
     case UInt8(ascii: "."): return true
     case Self.escape: return Self.isInClass(byte, pattern[item + 1])
@@ -273,7 +291,14 @@ struct LuaPatternMatcher: ~Copyable {
     return isNegated
   }
 
-  private static func isInClass(_ byte: UInt8, _ name: UInt8) -> Bool {
+  /// The results of ``belongs(_:to:)``, in a row for each name.
+  private static let classes = (0...UInt16.max).map { belongs(UInt8($0 & 0xFF), to: UInt8($0 >> 8)) }
+
+  @inline(__always) private static func isInClass(_ byte: UInt8, _ name: UInt8) -> Bool {
+    classes[Int(name) << 8 | Int(byte)]
+  }
+
+  private static func belongs(_ byte: UInt8, to name: UInt8) -> Bool {
     let isLower = (0x61...0x7A).contains(byte)
     let isUpper = (0x41...0x5A).contains(byte)
     let isDigit = (0x30...0x39).contains(byte)

@@ -7,11 +7,10 @@ enum LuaStringFormat {
   private static var point: UInt8 { UInt8(ascii: ".") }
 
   static func format(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let result = try run.string(arguments, 0).lendText { template throws(LuaError) in
+    let template = try run.borrowString(arguments, 0)
+    return run.results(
       try run.makeString { result throws(LuaError) in try fill(template, with: arguments, into: &result, run)
-      }
-    }
-    return run.results(result)
+      })
   }
 
   private static func fill(
@@ -96,7 +95,14 @@ enum LuaStringFormat {
       let text = try run.string(arguments, place)
       try run.charge(128 * text.count)
       quote(text, into: &result)
-    case "s": return try write(try run.text(try run.any(arguments, place)), options, into: &result, run)
+    case "s":
+      guard place < arguments.count, let text = arguments[place].borrowedString else {
+        return try run.text(try run.any(arguments, place)).lendText { text throws(LuaError) in
+          try write(text, options, into: &result, run)
+        }
+      }
+      try run.charge(text.count)
+      return try write(text, options, into: &result, run)
     default: throw run.failure("invalid option '%\(Unicode.Scalar(conversion))' to 'format'")
     }
     try charge(for: result.count - start, run)
@@ -121,7 +127,7 @@ enum LuaStringFormat {
     text.take().withText { result.append(text: $0.part(0..<$0.place(of: 0, from: 0))) }
   }
 
-  private static func write(_ text: Bytes, _ options: LuaText, into result: inout ByteBuffer, _ run: LuaRun)
+  private static func write(_ text: LuaText, _ options: LuaText, into result: inout ByteBuffer, _ run: LuaRun)
     throws(LuaError)
   {
     // Anything but digits makes a number 0, except for flags before a width, and a plus before a precision.
@@ -136,7 +142,7 @@ enum LuaStringFormat {
     )
     try charge(for: shown + padding, run)
     if !isLeft { result.append(0x20, times: padding) }
-    text.withText { result.append(text: $0.part(0..<shown)) }
+    result.append(text: text.part(0..<shown))
     if isLeft { result.append(0x20, times: padding) }
   }
 

@@ -16,23 +16,23 @@ enum LuaStringLibrary {
   }
 
   /// Converts a position that may count from the end. The result is between 0 and the length plus 1.
-  private static func place(_ index: Int, in text: Bytes) -> Int {
+  private static func place(_ index: Int, in text: LuaText) -> Int {
     index >= 0 ? min(index, text.count + 1) : text.count + max(index, -text.count - 1) + 1
   }
 
   // MARK: - Simple ones
 
   private static func length(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    run.results(.number(Double(try run.string(arguments, 0).count)))
+    run.results(.number(Double(try run.borrowString(arguments, 0).count)))
   }
 
   private static func part(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let text = try run.string(arguments, 0)
+    let text = try run.borrowString(arguments, 0)
     let first = max(place(try run.integer(arguments, 1), in: text), 1)
     let last = min(place(try run.integer(arguments, 2, default: -1), in: text), text.count)
     guard first <= last else { return run.results(.string([])) }
     try run.charge(LuaExecutionCost.object + last - first)
-    return run.results(.string(text.copy(of: first - 1..<last)))
+    return run.results(.string(text.part(first - 1..<last).array))
   }
 
   private static func upper(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
@@ -46,19 +46,20 @@ enum LuaStringLibrary {
   @inline(__always) private static func mapped(
     _ run: LuaRun, _ arguments: LuaArguments, _ change: (UInt8) -> UInt8
   ) throws(LuaError) -> LuaResults {
-    let text = try run.string(arguments, 0)
+    let text = try run.borrowString(arguments, 0)
     try run.charge(LuaExecutionCost.object + 4 * text.count)
-    return run.results(.string(Bytes(upTo: text.count) { for byte in text { $0.append(change(byte)) } }))
+    return run.results(
+      .string(Bytes(upTo: text.count) { for byte in text.memory { $0.append(change(byte)) } }))
   }
 
   private static func reverse(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let text = try run.string(arguments, 0)
+    let text = try run.borrowString(arguments, 0)
     try run.charge(LuaExecutionCost.object + 4 * text.count)
-    return run.results(.string(text.reversed()))
+    return run.results(.string(text.memory.reversed()))
   }
 
   private static func repeated(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let text = try run.string(arguments, 0)
+    let text = try run.borrowString(arguments, 0)
     let count = max(try run.integer(arguments, 1), 0)
     let (bytes, isTooMuch) = text.count.multipliedReportingOverflow(by: count)
     try run.charge(isTooMuch ? .max : LuaExecutionCost.object)
@@ -66,7 +67,7 @@ enum LuaStringLibrary {
     try run.allocate(bytes)
     guard bytes > 0 else { return run.results(.string([])) }
     let result = Bytes(unsafeUninitializedCapacity: bytes) { room, filled in
-      filled = room.initialize(fromContentsOf: text)
+      filled = room.initialize(fromContentsOf: text.memory.assumingMemoryBound(to: UInt8.self))
       // Each copy doubles the text, because copying one byte takes as long as copying a hundred.
       while filled < bytes, let start = room.baseAddress {
         let more = min(filled, bytes - filled)
@@ -78,7 +79,7 @@ enum LuaStringLibrary {
   }
 
   private static func byte(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let text = try run.string(arguments, 0)
+    let text = try run.borrowString(arguments, 0)
     let start = place(try run.integer(arguments, 1, default: 1), in: text)
     let last = min(place(try run.integer(arguments, 2, default: start), in: text), text.count)
     let first = max(start, 1)
@@ -103,21 +104,18 @@ enum LuaStringLibrary {
   // MARK: - Patterns
 
   private static func find(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let (text, pattern) = (try run.string(arguments, 0), try run.string(arguments, 1))
+    let (text, pattern) = (try run.borrowString(arguments, 0), try run.borrowString(arguments, 1))
     try run.charge(16 * pattern.count)
     let start = max(place(try run.integer(arguments, 2, default: 1), in: text), 1) - 1
     let isPlain = arguments.count > 3 && arguments[3].isTrue
     if isPlain || !pattern.contains(where: isSpecial) {
-      let found = try text.lendText { text throws(LuaError) in try search(pattern, in: text, from: start, run)
-      }
-      guard let found else { return run.results(.nil) }
+      guard let found = try search(pattern, in: text, from: start, run) else { return run.results(.nil) }
       return run.results(.number(Double(found + 1)), .number(Double(found + pattern.count)))
     }
-    return try LuaPatternMatcher.search(for: pattern, in: text, run) { search throws(LuaError) in
-      guard let range = try search.find(from: start) else { return run.results(.nil) }
-      let bounds = run.results(.number(Double(range.lowerBound + 1)), .number(Double(range.upperBound)))
-      return search.hasCaptures ? try search.adding(found: range, to: bounds) : bounds
-    }
+    var search = LuaPatternMatcher(pattern, in: text, run)
+    guard let range = try search.find(from: start) else { return run.results(.nil) }
+    let bounds = run.results(.number(Double(range.lowerBound + 1)), .number(Double(range.upperBound)))
+    return search.hasCaptures ? try search.adding(found: range, to: bounds) : bounds
   }
 
   private static func isSpecial(_ byte: UInt8) -> Bool {
@@ -128,7 +126,8 @@ enum LuaStringLibrary {
   }
 
   /// Finds plain text. Each position costs 4 units, and so does each byte that matches there.
-  private static func search(_ part: Bytes, in text: LuaText, from start: Int, _ run: LuaRun) throws(LuaError)
+  private static func search(_ part: LuaText, in text: LuaText, from start: Int, _ run: LuaRun)
+    throws(LuaError)
     -> Int?
   {
     let end = text.count - part.count + 1
@@ -148,13 +147,12 @@ enum LuaStringLibrary {
   }
 
   private static func match(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let (text, pattern) = (try run.string(arguments, 0), try run.string(arguments, 1))
+    let (text, pattern) = (try run.borrowString(arguments, 0), try run.borrowString(arguments, 1))
     try run.charge(16 * pattern.count)
     let start = max(place(try run.integer(arguments, 2, default: 1), in: text), 1) - 1
-    return try LuaPatternMatcher.search(for: pattern, in: text, run) { search throws(LuaError) in
-      guard let range = try search.find(from: start) else { return run.results(.nil) }
-      return try search.adding(found: range)
-    }
+    var search = LuaPatternMatcher(pattern, in: text, run)
+    guard let range = try search.find(from: start) else { return run.results(.nil) }
+    return try search.adding(found: range)
   }
 
   private static func matches(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
@@ -163,38 +161,32 @@ enum LuaStringLibrary {
     var place = 0
     let next = LuaNativeFunction("gmatch") { (run, _) throws(LuaError) in
       try run.charge(16 * pattern.count)
-      return try LuaPatternMatcher.search(for: pattern, in: text, run) { search throws(LuaError) in
-        guard let range = try search.find(from: place) else { return run.results(.nil) }
-        place = range.isEmpty ? range.upperBound + 1 : range.upperBound
-        return try search.adding(found: range)
-      }
+      defer { withExtendedLifetime((text, pattern)) {} }
+      var search = LuaPatternMatcher(pattern.withText { $0 }, in: text.withText { $0 }, run)
+      guard let range = try search.find(from: place) else { return run.results(.nil) }
+      place = range.isEmpty ? range.upperBound + 1 : range.upperBound
+      return try search.adding(found: range)
     }
     return run.results(.function(next))
   }
 
   private static func substitute(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    let (text, pattern) = (try run.string(arguments, 0), try run.string(arguments, 1))
+    let (text, pattern) = (try run.borrowString(arguments, 0), try run.borrowString(arguments, 1))
     try run.charge(16 * pattern.count)
     let replacement = try run.any(arguments, 2)
     let limit = try run.integer(arguments, 3, default: .max)
     var count = 0
     let result = try run.makeString { result throws(LuaError) in
-      try LuaPatternMatcher.search(for: pattern, in: text, run) { search throws(LuaError) in
-        var (copied, place) = (0, 0)
-        while count < limit {
-          try run.charge(LuaExecutionCost.item)
-          let end = try search.match(at: place)
-          if let end {
-            count += 1
-            result.append(text: search.text.part(copied..<place))
-            try append(replacement, for: place..<end, search, to: &result, run)
-            copied = end
-          }
-          place = max(end ?? 0, place + 1)
-          if search.isAnchored || place > text.count { break }
-        }
-        result.append(text: search.text.part(copied..<text.count))
+      var search = LuaPatternMatcher(pattern, in: text, run)
+      var (copied, place) = (0, 0)
+      while count < limit, let range = try search.find(from: place, charging: LuaExecutionCost.item) {
+        count += 1
+        result.append(text: search.text.part(copied..<range.lowerBound))
+        try append(replacement, for: range, search, to: &result, run)
+        (copied, place) = (range.upperBound, max(range.upperBound, range.lowerBound + 1))
+        if search.isAnchored { break }
       }
+      result.append(text: search.text.part(copied..<text.count))
     }
     try run.charge(LuaExecutionCost.object + text.count)
     return run.results(result, .number(Double(count)))

@@ -138,7 +138,7 @@ enum LuaStructLibrary {
   }
 
   private static func unpack(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
-    try run.string(arguments, 1).lendText { bytes throws(LuaError) in try unpack(bytes, arguments, run) }
+    try unpack(try run.borrowString(arguments, 1), arguments, run)
   }
 
   private static func unpack(_ bytes: LuaText, _ arguments: LuaArguments, _ run: LuaRun) throws(LuaError)

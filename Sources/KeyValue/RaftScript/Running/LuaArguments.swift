@@ -1,9 +1,9 @@
 /// The arguments of a library function. They are valid only until it returns.
 package struct LuaArguments: RandomAccessCollection {
-  private let start: UnsafePointer<LuaValue>
+  private let start: UnsafeMutablePointer<LuaValue>
   package let count: Int
 
-  init(start: UnsafePointer<LuaValue>, count: Int) { (self.start, self.count) = (start, count) }
+  init(start: UnsafeMutablePointer<LuaValue>, count: Int) { (self.start, self.count) = (start, count) }
 
   package var startIndex: Int { 0 }
   package var endIndex: Int { count }
@@ -11,8 +11,14 @@ package struct LuaArguments: RandomAccessCollection {
   package subscript(place: Int) -> LuaValue {
     @inline(__always) unsafeAddress {
       precondition(place >= 0 && place < count, "the function has this argument")
-      return start + place
+      return UnsafePointer(start + place)
     }
+  }
+
+  /// Replaces an argument, so that the new value lives as long as the others.
+  func replace(_ place: Int, with value: consuming LuaValue) {
+    precondition(place >= 0 && place < count, "the function has this argument")
+    start[place] = value
   }
 }
 
@@ -28,7 +34,7 @@ package struct LuaResults {
 
 extension LuaRun {
   /// Returns one result. It takes the place of the function.
-  package func results(_ value: consuming LuaValue) -> LuaResults {
+  @inline(__always) package func results(_ value: consuming LuaValue) -> LuaResults {
     stack.put(value, at: top)
     return LuaResults(count: 1)
   }

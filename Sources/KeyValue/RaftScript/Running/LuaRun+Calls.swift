@@ -79,8 +79,12 @@ extension LuaRun {
     try callFunction(at: place, count: count + 1)
   }
 
-  private func callFunction(at place: Int, count: Int) throws(LuaError) {
+  @inline(__always) private func callFunction(at place: Int, count: Int) throws(LuaError) {
     guard let frame = LuaCallFrame(stack[place]) else { return try callNative(at: place, count: count) }
+    try callClosure(frame, at: place, count: count)
+  }
+
+  @inline(never) private func callClosure(_ frame: LuaCallFrame, at place: Int, count: Int) throws(LuaError) {
     try charge(
       (isFirstEdition ? LuaExecutionCost.call : LuaExecutionCost.closureCall) + LuaExecutionCost.item * count)
     callers.append(line)

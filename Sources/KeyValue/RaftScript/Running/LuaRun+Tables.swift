@@ -6,9 +6,12 @@ extension LuaRun {
 
   /// Returns the value at a key, as the metatables define it.
   ///
-  /// - Parameter original: The key that was borrowed, for a metamethod.
-  func index(
-    _ value: BorrowedLuaValue, _ key: BorrowedLuaValue, original: @autoclosure () -> LuaValue,
+  /// - Parameters:
+  ///   - guess: The key's place in ``guesses``, if it's a name.
+  ///   - original: The key that was borrowed, for a metamethod.
+  @inline(__always) func index(
+    _ value: BorrowedLuaValue, _ key: BorrowedLuaValue, guess: Int? = nil,
+    original: @autoclosure () -> LuaValue,
     title: @autoclosure () -> LuaVariableDescription? = nil
   )
     throws(LuaError) -> LuaValue
@@ -19,11 +22,12 @@ extension LuaRun {
       let handler: BorrowedLuaValue
       switch object {
       case .table(let table):
-        if let place = table.use({ $0.position(of: key) }), table.use({ $0.hasPair(at: place) }) {
-          return table.use { $0.value(at: place) }
+        let found = table.use {
+          if let guess { $0.value(named: key, guess: &guesses[guess]) } else { $0.value(for: key) }
         }
+        if !found.isNil { return found }
         let metatable = table.use { $0.metatable.map(Unmanaged.passUnretained) }
-        handler = metatable?.use { $0.borrow(.string(LuaText("__index"))) } ?? .nil
+        handler = metatable?.use { $0.borrow(named: .string(LuaText("__index")), guess: &guesses[0]) } ?? .nil
         if handler.isNil { return .nil }
       case .string: handler = library.strings.borrowed
       default: throw failure("attempt to index \(describe(object.owned, title()))")
@@ -87,17 +91,38 @@ extension LuaRun {
     stack.put(.table(table), instruction.target, frame)
   }
 
+  /// Runs both instructions of an expression such as `math.floor`, without counting a reference to the library. Returns false,
+  /// and does nothing, unless the name is that of a library with this field.
+  func loadFromLibrary(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) -> Bool {
+    let next = instruction.following
+    guard
+      let name = stack[instruction.left, frame].borrowedString,
+      let field = stack[next.right, frame].borrowedString,
+      place(ofGlobal: name) == nil,
+      case .table(let table) = Unmanaged.passUnretained(library.globals).use({
+        $0.borrow(named: .string(name), guess: &guesses[Self.guessCount + instruction.guess])
+      })
+    else { return false }
+    let value = table.use { $0.value(named: .string(field), guess: &guesses[next.guess]) }
+    guard !value.isNil else { return false }
+    try chargeForSlowCase(LuaExecutionCost.item)
+    try charge(next.cost &>> costShift)
+    line = next.line
+    try charge(LuaExecutionCost.lookup(.string(field)))
+    stack.put(value, next.target, frame)
+    return true
+  }
+
   func loadGlobal(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     try chargeForSlowCase(LuaExecutionCost.item)
-    let key = stack.borrow(instruction.left, frame)
-    var value = global(key)
-    if value.isNil {
-      value = Unmanaged.passUnretained(library.globals).use {
-        $0.value(named: key, guess: &guesses[instruction.guess])
+    let name = stack[instruction.left, frame].borrowedString ?? LuaText("")
+    let value =
+      place(ofGlobal: name).map { globals[$0].value }
+      ?? Unmanaged.passUnretained(library.globals).use {
+        $0.value(named: .string(name), guess: &guesses[Self.guessCount + instruction.guess])
       }
-    }
     guard !value.isNil else {
-      let name = String(decoding: stack[instruction.left, frame].bytes ?? [], as: UTF8.self)
+      let name = String(decoding: name, as: UTF8.self)
       throw failure("Script attempted to access nonexistent global variable '\(name)'", at: instruction.line)
     }
     stack.put(value, instruction.target, frame)
@@ -137,6 +162,7 @@ extension LuaRun {
     prepare(instruction, frame)
     let value = try index(
       stack.borrow(instruction.left, frame), stack.borrow(instruction.right, frame),
+      guess: instruction.operation == .loadField ? instruction.guess : nil,
       original: stack[instruction.right, frame], title: frame.title(instruction))
     stack.put(value, instruction.target, frame)
   }

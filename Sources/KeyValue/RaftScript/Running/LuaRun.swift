@@ -80,7 +80,7 @@ package final class LuaRun {
   /// The power of 2 by which the costs of instructions are divided.
   let costShift: Int
   /// Named values that only this run can access.
-  private var globals: [(name: Bytes, value: LuaValue)] = []
+  private(set) var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
   var callers: [Int] = []
   var stack = LuaRegisterStack()
@@ -91,8 +91,9 @@ package final class LuaRun {
   /// An empty buffer, whose memory the next new string reuses.
   var spareText = ByteBuffer()
   /// The positions at which names were last found in a table. A right guess saves the search, and changes no charge.
-  let guesses = UnsafeMutableBufferPointer<Int>.allocate(capacity: guessCount)
-  static let guessCount = 64
+  let guesses = UnsafeMutableBufferPointer<Int>.allocate(capacity: 2 * guessCount)
+  /// The number of guesses for fields. As many for global names follow them.
+  static var guessCount: Int { Int(UInt8.max) + 1 }
   /// The position of the pair that `next` returned last, as a guess for its next call.
   var pairGuess = 0
   private var levels = 0
@@ -172,13 +173,12 @@ package final class LuaRun {
   /// Makes a value available to the script by name.
   package func define(_ name: Bytes, as value: consuming LuaValue) { globals.append((name, value)) }
 
-  /// Returns one of the values that only this run can access, or nil if there is none of this name.
-  @inline(__always) func global(_ name: BorrowedLuaValue) -> LuaValue {
-    guard case .string(let name) = name else { return .nil }
+  /// Returns the position of a name in ``globals``, unless its value is nil.
+  @inline(__always) func place(ofGlobal name: LuaText) -> Int? {
     for place in globals.indices where globals[place].name.withText(name.equals) {
-      return globals[place].value
+      return globals[place].value.isNil ? nil : place
     }
-    return .nil
+    return nil
   }
 
   /// Charges work that is about to be done.

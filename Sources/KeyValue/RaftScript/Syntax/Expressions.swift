@@ -144,6 +144,7 @@ final class IndexExpression: LuaExpression {
   }
   fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let operand = object.operand(code)
+    if object is GlobalVariableExpression, key is ConstantExpression { code.flagLastInstruction() }
     code.load(key.operand(code), of: operand, object, to: target, line: line)
   }
   override var title: LuaVariableDescription? {

@@ -59,6 +59,11 @@ extension LuaValue {
     }
   }
 
+  /// The same for a string, without a jump for each type; nil for other values.
+  @inline(__always) var borrowedString: LuaText? {
+    if case .string(let bytes) = self { bytes.withText { $0 } } else { nil }
+  }
+
   @inline(__always) func lend<Value, Failure>(_ body: (BorrowedLuaValue) throws(Failure) -> Value)
     throws(Failure) -> Value
   {

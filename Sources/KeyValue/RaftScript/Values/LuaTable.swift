@@ -50,8 +50,12 @@ package final class LuaTable: @unchecked Sendable {
 
   /// The value at a key, or nil if there is none.
   package subscript(key: LuaValue) -> LuaValue {
-    get { key.lend { position(of: $0) }.map { value(at: $0) } ?? .nil }
+    get { key.lend { value(for: $0) } }
     set { set(newValue, for: key) }
+  }
+
+  @inline(__always) func value(for key: BorrowedLuaValue) -> LuaValue {
+    position(of: key).map { value(at: $0) } ?? .nil
   }
 
   /// Returns the value at a key, which is valid until the table changes.
@@ -181,9 +185,14 @@ package final class LuaTable: @unchecked Sendable {
     find(name, guess: &guess) ? entries[guess].value : .nil
   }
 
+  /// Returns the same, valid until the table changes.
+  @inline(__always) func borrow(named name: BorrowedLuaValue, guess: inout Int) -> BorrowedLuaValue {
+    find(name, guess: &guess) ? entries[guess].value.borrowed : .nil
+  }
+
   @inline(__always) private func find(_ key: BorrowedLuaValue, guess: inout Int) -> Bool {
     if holds(key, at: guess) { return true }
-    guard let place = place(of: key) else { return false }
+    guard !entries.isEmpty, let place = place(of: key) else { return false }
     guess = place
     return true
   }

@@ -76,9 +76,6 @@ extension Bytes {
   {
     try withUnsafeBufferPointer { bytes throws(LuaError) in try body(LuaText(UnsafeRawBufferPointer(bytes))) }
   }
-
-  /// Returns a copy of some of the bytes.
-  func copy(of range: Range<Int>) -> Bytes { withText { $0.part(range).array } }
 }
 
 extension ByteBuffer {
