@@ -120,6 +120,10 @@ struct DataLimitTests {
     ] { #expect(text.contains("|\(line)|"), "\(line) in \(text)") }
     #expect(client.send("CONFIG GET maxmemory\n") == "*2|$9|maxmemory|$4|1000|")
     #expect(client.send("CONFIG GET proto-max-bulk-len\n") == "*2|$18|proto-max-bulk-len|$8|67108864|")
+    #expect(
+      client.send("CONFIG GET SAVE sa* unknown cluster-enabled Time\\out h? slowlog-*\n")
+        == "*10|$4|SAVE|$0||$8|Time\\out|$1|0|$2|hz|$2|10|$23|slowlog-log-slower-than|$5|10000|$15|slowlog-max-len|$3|128|"
+    )
     #expect(client.send("CONFIG RESETSTAT\n") == "+OK|")
     let stats = client.send("INFO stats\n")
     for line in ["total_commands_processed:1", "keyspace_hits:0", "keyspace_misses:0", "expired_keys:0"] {

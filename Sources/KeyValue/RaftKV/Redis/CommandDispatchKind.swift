@@ -33,7 +33,7 @@ enum CommandDispatchKind {
   private static func group(of info: CommandInfo) -> CommandDispatchKind {
     guard info.isConnection else { return info.name.hasSuffix("publish") ? .publishing : .data }
     let family = String(info.name.prefix { $0 != "|" })
-    if family == "pubsub" { return .pubsub }
+    if family == "pubsub", !info.name.hasSuffix("numsub") { return .pubsub }
     if family.hasSuffix("subscribe") { return .subscribing }
     if progressNames.contains(info.name) { return .dependent }
     return independentNames.contains(family) || independentNames.contains(info.name)

@@ -64,6 +64,8 @@ package struct NodeInfoFields: Sendable {
   struct Standing {
     var address = ""
     var id = ""
+    /// Whether the node belongs to a cluster that serves.
+    var isMember = true
     var isLeader = false
     var leaderAddress: String?
     var leaderSilenceSeconds: UInt64?
@@ -118,7 +120,7 @@ extension NodeInfoFields {
 
   /// Returns the reply to `INFO`. It includes the facts that the node knows, and the ones that client
   /// libraries look for at startup.
-  func information(_ sections: [String], _ statistics: ClientStatistics) -> String {
+  func information(_ sections: [String], _ statistics: ClientStatistics) -> Bytes {
     let wantsAll = sections.contains { $0 == "all" || $0 == "everything" }
     let wantsUsual = sections.isEmpty || sections.contains("default")
     func wants(_ name: String) -> Bool {
@@ -128,14 +130,26 @@ extension NodeInfoFields {
     return Self.text(of: all.filter { wants($0.0.lowercased()) })
   }
 
-  static func text(of sections: [(String, Lines)]) -> String {
-    var text = ""
-    text.reserveCapacity(sections.reduce(0) { $0 + 32 * $1.1.count })
-    for (name, lines) in sections {
-      text += text.isEmpty ? "# \(name)\r\n" : "\r\n# \(name)\r\n"
-      for (field, value) in lines { for part in [field, ":", value, "\r\n"] { text += part } }
+  static func text(of sections: [(String, Lines)]) -> Bytes {
+    var text = ByteBuffer()
+    func add(_ part: String, then end: StaticString) {
+      var part = part
+      part.withUTF8 { bytes in
+        text.append(upTo: bytes.count + end.utf8CodeUnitCount) {
+          $0.append(raw: UnsafeRawBufferPointer(bytes))
+          $0.append(text: end)
+        }
+      }
     }
-    return text
+    for (name, lines) in sections {
+      add("", then: text.isEmpty ? "# " : "\r\n# ")
+      add(name, then: "\r\n")
+      for (field, value) in lines {
+        add(field, then: ":")
+        add(value, then: "\r\n")
+      }
+    }
+    return text.take()
   }
 
   private func sections(_ statistics: ClientStatistics, _ wants: (String) -> Bool) -> [(String, Lines)] {

@@ -297,14 +297,17 @@ package final class RESPConnection {
     let begun = state.perform(request, info, part, role, fault: fault, facts)
     // A transaction counts once it ends.
     if pipeline.calls.count == callCount { statistics.requests.note(.resp, .other) }
-    guard let begun else { return noteAnswer(isLight: role.isLight && !isFaulty, endsTurn: role == .pubsub) }
+    guard let begun else {
+      return noteAnswer(
+        isLight: role.isLight && !isFaulty, endsTurn: role == .pubsub && channels.hasSubscribers)
+    }
     (underway, operationBytes) = (begun.underway, request.memoryBytes)
     replies.group.work = RESPPipeline.CallProperties(mayShare: false)
     if case .access(.confirm) = begun.operation { hasNewInput = false }
     return .begun(begun.operation)
   }
 
-  /// Counts a request for ``turnMax``. PUBSUB ends the turn, because it may go through hundreds of thousands of channels.
+  /// Counts a request for ``turnMax``. A PUBSUB that goes through all subscriptions ends the turn, because there may be hundreds of thousands.
   private func noteAnswer(isLight: Bool, endsTurn: Bool = false) -> DispatchResult {
     if pipeline.isEmpty || !isLight { answeredCount += 1 }
     hasMore = endsTurn || answeredCount >= (pipeline.isEmpty ? 1 : 2) * Self.turnMax || state.writer.hasRest

@@ -114,7 +114,7 @@ extension RESPHandler {
     let status = replica.currentStatus
     return NodeInfoFields.Standing(
       address: port.address(of: status.address, in: status), id: status.id.description,
-      isLeader: status.role == .leader,
+      isMember: status.isMember, isLeader: status.role == .leader,
       leaderAddress: status.leaderAddress.map { port.address(of: $0, in: status) },
       leaderSilenceSeconds: status.silenceMilliseconds.map { $0 / 1_000 },
       otherVoters: status.members.count { $0.isVoter && $0.id != status.id }, members: status.members.count,

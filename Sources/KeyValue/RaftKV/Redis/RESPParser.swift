@@ -40,7 +40,7 @@ struct RESPParser: Sendable {
   /// sends 128 MiB before it reads a reply, and each time the buffer grows or shrinks, the loop copies half of that.
   private static let unparsedBytesMax = 256 << 10
   /// The size from which a request's buffer grows by the announced length, and isn't copied at the end.
-  private static let largeBytes = 4 << 20
+  private static let largeBytes = 256 << 10
 
   /// The size up to which requests that arrive together share their memory, in bytes.
   private static let sharedBytesMax = 16 << 10

@@ -410,11 +410,13 @@ final class RESPRequestDispatcher {
     case "sync": return .error("ERR Command not allowed inside a transaction")
     case "hello":
       if !gate.isLoggedIn, let text = accessRefusalText() { return .error(text) }
-      let node = facts()
-      let role = ReplicationRole(topology: node.topology())
+      let (node, mode) = (facts(), server.settings.cluster().redisMode)
+      // Most libraries send HELLO on every connection, and the topology parses the address of each member.
+      let isMaster =
+        mode.hasReplicas ? ReplicationRole(topology: node.topology()).isMaster : node.standing().isMember
       return session.hello(
-        request, id: id, isLoggedIn: gate.isLoggedIn,
-        as: .data(role.topology.mode, isMaster: role.isMaster, level: node.level))
+        request, id: id, isLoggedIn: gate.isLoggedIn, mode: mode.serverMode,
+        role: isMaster ? "master" : "replica", level: node.level)
     // If a password is needed, AUTH is an operation of its own.
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)

@@ -72,13 +72,11 @@ extension RESPSession {
     database = NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) ?? 0
   }
 
-  /// The kind of server that answers HELLO.
-  enum Server {
-    case sentinel
-    case data(AdvertisedRedisMode, isMaster: Bool, level: UInt8)
-  }
-
-  mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, as server: Server) -> Reply {
+  /// - Parameter role: Nil for a sentinel, which has no modules either.
+  mutating func hello(
+    _ request: Words, id: UInt64, isLoggedIn: Bool, mode: String, role: String?,
+    level: UInt8 = FeatureLevel.highest
+  ) -> Reply {
     var version = self.version
     if request.count > 1 {
       guard let asked = NumberText.integer(request[1]) else {
@@ -101,23 +99,12 @@ extension RESPSession {
     }
     guard isLoggedIn else { return .error(Self.helloNeedsLogin) }
     self.version = version
-    let (level, description): (UInt8, [(String, Reply)]) =
-      switch server {
-      case .sentinel: (FeatureLevel.highest, [("mode", .bulk("sentinel")), ("modules", .array([]))])
-      case .data(let mode, let isMaster, let level):
-        (
-          level,
-          [
-            ("mode", .bulk(mode.serverMode)), ("role", .bulk(isMaster ? "master" : "replica")),
-            ("modules", ServerCommands.moduleList),
-          ]
-        )
-      }
-    let fields: [(String, Reply)] = [
+    let fields: [(String, Reply?)] = [
       ("server", .bulk("redis")), ("version", .bulk(CommandTable.redisVersion(atLevel: level))),
-      ("proto", .integer(Int64(version))), ("id", .integer(Int64(id))),
+      ("proto", .integer(Int64(version))), ("id", .integer(Int64(id))), ("mode", .bulk(mode)),
+      ("role", role.map { .bulk($0) }), ("modules", role == nil ? .array([]) : ServerCommands.moduleList),
     ]
-    return .map((fields + description).map { .init(.bulk($0), $1) })
+    return .map(fields.compactMap { name, value in value.map { .init(.bulk(name), $0) } })
   }
 
   mutating func setInfo(_ request: Words) -> Reply {

@@ -84,6 +84,10 @@ struct RedisClusterTopology: Sendable {
   }
 }
 
+extension NodeStatus {
+  var isMember: Bool { !mayBeReplaced && members.contains { $0.id == id } }
+}
+
 extension RedisClusterTopology {
   /// - Parameter leader: The address of the member that clients should use.
   init(_ status: NodeStatus, leader: String?, masterName: String, port: AnnouncedPort = .main) {
@@ -94,7 +98,7 @@ extension RedisClusterTopology {
       nodes.append(node)
       if member.address == leader, master == nil || member.isVoter { master = node }
     }
-    isMember = !status.mayBeReplaced && status.members.contains { $0.id == status.id }
+    isMember = status.isMember
     quorum = status.members.count { $0.isVoter } / 2 + 1
     (epoch, offset) = (status.term.rawValue, status.appliedIndex.rawValue)
   }

@@ -73,7 +73,7 @@ struct SentinelPortSession {
     var words = Array(request)
     let login = stride(from: 2, to: words.count - 2, by: 2).first { words[$0].lowered == "auth" }
     if let login { words.removeSubrange(login..<login + 3) }
-    return session.hello(Words(words), id: id, isLoggedIn: true, as: .sentinel)
+    return session.hello(Words(words), id: id, isLoggedIn: true, mode: "sentinel", role: nil)
   }
 
   private mutating func client(_ request: Words) -> Reply {
@@ -103,6 +103,6 @@ struct SentinelPortSession {
       of: [("Server", server), ("Sentinel", masters)].filter {
         wantsAll || sections.contains($0.0.lowercased())
       })
-    return .verbatim(format: "txt", text: Bytes(text.utf8))
+    return .verbatim(format: "txt", text: text)
   }
 }

@@ -18,7 +18,7 @@ struct ServerCommands: Sendable {
     case "latency": return Self.latency(request)
     case "info":
       let text = facts().information(request.dropFirst().map(\.lowered), statistics)
-      return .verbatim(format: "txt", text: Bytes(text.utf8))
+      return .verbatim(format: "txt", text: text)
     case "time":
       let time = facts().wallMicroseconds
       return .array([.bulk("\(time / 1_000_000)"), .bulk("\(time % 1_000_000)")])

@@ -13,5 +13,5 @@ extension Collection where Element == UInt8 {
   }
 
   /// The word in lowercase, for comparison with the names of commands and options.
-  package var lowered: String { keyword.lowercased() }
+  @inlinable package var lowered: String { keyword.lowercased() }
 }
