@@ -19,12 +19,7 @@ extension LuaRun {
       case .storeCell: storeCell(instruction, frame)
       case .loadOuter: loadOuter(instruction, frame)
       case .storeOuter: storeOuter(instruction, frame)
-      case .loadGlobal:
-        if instruction.flag, try loadFromLibrary(instruction, frame) {
-          next = next.following
-        } else {
-          try loadGlobal(instruction, frame)
-        }
+      case .loadGlobal: next = try loadGlobal(instruction, frame)
       case .storeGlobal: throw failure("Attempt to modify a readonly table", at: instruction.line)
       case .loadIndex: try loadIndex(instruction, frame)
       case .loadField: try loadField(instruction, frame)

@@ -93,7 +93,9 @@ extension LuaRun {
 
   /// Runs both instructions of an expression such as `math.floor`, without counting a reference to the library. Returns false,
   /// and does nothing, unless the name is that of a library with this field.
-  func loadFromLibrary(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) -> Bool {
+  private func loadFromLibrary(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
+    -> Bool
+  {
     let next = instruction.following
     guard
       let name = stack[instruction.left, frame].borrowedString,
@@ -113,7 +115,11 @@ extension LuaRun {
     return true
   }
 
-  func loadGlobal(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
+  /// Returns the next instruction to run.
+  func loadGlobal(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
+    -> InstructionPointer
+  {
+    if instruction.flag, try loadFromLibrary(instruction, frame) { return instruction.following.following }
     try chargeForSlowCase(LuaExecutionCost.item)
     let name = stack[instruction.left, frame].borrowedString ?? LuaText("")
     let value =
@@ -126,6 +132,7 @@ extension LuaRun {
       throw failure("Script attempted to access nonexistent global variable '\(name)'", at: instruction.line)
     }
     stack.put(value, instruction.target, frame)
+    return instruction.following
   }
 
   @inline(__always) func loadIndex(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
