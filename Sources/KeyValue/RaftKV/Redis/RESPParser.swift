@@ -39,8 +39,10 @@ struct RESPParser: Sendable {
   /// The number of unparsed bytes from which further ones wait outside the buffer. Counter-example to one buffer: a client
   /// sends 128 MiB before it reads a reply, and each time the buffer grows or shrinks, the loop copies half of that.
   private static let unparsedBytesMax = 256 << 10
-  /// The size from which a request's buffer grows by the announced length, and isn't copied at the end.
+  /// The size from which a request's buffer grows by the announced length, and is copied at the end only to drop spare room.
   private static let largeBytes = 256 << 10
+  /// The size from which it isn't copied at all.
+  private static let copiedBytesMax = 4 << 20
 
   /// The size up to which requests that arrive together share their memory, in bytes.
   private static let sharedBytesMax = 16 << 10
@@ -212,7 +214,8 @@ struct RESPParser: Sendable {
     missing = nil
     guard wordCount > 0 else { return nil }
     defer { wordCount = 0 }
-    guard words.count < Self.largeBytes else {
+    let isTight = words.bytes.capacity - words.count <= words.count / 8
+    guard words.count < (isTight ? Self.largeBytes : Self.copiedBytesMax) else {
       defer { words = ByteWriter() }
       return Words(words.bytes[...], count: wordCount)
     }
