@@ -45,13 +45,14 @@ struct BorrowedKeyOrValue {
     return ValuePart(range, of: memory)
   }
 
-  /// Sets `target` to the first bytes. Its array is used again if it has the right length and nobody has kept it.
+  /// Sets `target` to the first bytes. Its array is used again if it has about the right size and nobody has kept it.
   func copy(upTo length: Int = .max, into target: inout Bytes) {
     let wanted = min(length, count)
-    guard wanted == target.count, wanted <= Self.shortMax else {
+    guard wanted <= Self.shortMax else {
       target = part(0..<length).bytes
       return
     }
+    target.prepareToOverwrite(count: wanted)
     guard wanted > 0 else { return }
     withMemory { source in
       target.withUnsafeMutableBytes {
@@ -149,6 +150,19 @@ extension Array where Element == UInt8 {
     #else
     self.init(repeatElement(0, count: count))
     #endif
+  }
+
+  /// Gives the array a length, and any content. It keeps only memory that nearly fits, because a scan's visitor may keep the array.
+  @inline(__always)
+  mutating func prepareToOverwrite(count wanted: Int) {
+    guard wanted != count else { return }
+    if wanted > capacity || capacity - wanted > 32 {
+      self = Bytes(zeros: wanted)
+    } else if wanted < count {
+      removeLast(count - wanted)
+    } else {
+      while count < wanted { append(0) }
+    }
   }
 }
 

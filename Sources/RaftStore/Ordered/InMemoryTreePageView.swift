@@ -106,7 +106,7 @@ struct InMemoryTreePageView {
       key = long(record.keyField)
       return
     }
-    if key.count != prefix.count + record.keyField { key = Bytes(zeros: prefix.count + record.keyField) }
+    key.prepareToOverwrite(count: prefix.count + record.keyField)
     key.withUnsafeMutableBytes {
       guard let target = $0.baseAddress else { return }
       BorrowedKeyOrValue(prefix).copy(to: target)

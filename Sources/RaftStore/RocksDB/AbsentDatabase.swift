@@ -40,6 +40,7 @@ extension RocksDatabase: StateDevice {
     from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool
   ) throws(StoreError) {}
   package func apply(_ batch: WriteBatch) throws(StoreError) {}
+  func tombstoneCounter() -> () -> Int { { 0 } }
   package func flush() throws(StoreError) {}
   package func view() -> any OrderedView { MemoryBackend() }
 }

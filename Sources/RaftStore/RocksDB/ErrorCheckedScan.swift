@@ -29,7 +29,7 @@ struct ErrorCheckedScan {
     let reads = RocksThreadReadCounter()
     // The blocks of a stretch must stay in the cache, where they are no longer compressed.
     let stretchBytes = UInt64(min(max(database.cacheBytes / 32, 1), 256 << 10))
-    var next = Optional(lower)
+    var (next, key, value) = (Optional(lower), Bytes(), ValuePart(0..<0, of: []))
     while let start = next {
       let before = reads.bytes
       var (steps, isWanted) = (0, true)
@@ -38,8 +38,10 @@ struct ErrorCheckedScan {
       // A stretch is several times as long as its seek. Counter-example: each seek loads a block with a value of
       // 64 MiB, which no cache holds. Every stretch has one key, and a scan of 100,000 keys reads terabytes.
       let end = reads.bytes + max(stretchBytes, 4 * (reads.bytes - before))
-      while steps == 0 || reads.bytes < end, let key = cursor.key {
-        isWanted = visit(key, try cursor.value(upTo: length, loadsChunks: loadsChunks))
+      while steps == 0 || reads.bytes < end,
+        try cursor.copy(key: &key, value: &value, upTo: length, loadsChunks: loadsChunks)
+      {
+        isWanted = visit(key, value)
         guard isWanted else { break }
         cursor.advance()
         steps += 1
@@ -93,6 +95,14 @@ struct ErrorCheckedScan {
       steps += 1
     }
     try cursor.check()
+  }
+}
+
+extension RocksDatabase {
+  /// Returns a function that returns ``skippedTombstones`` on this thread, without setting up a counter for each key of a scan.
+  func tombstoneCounter() -> () -> Int {
+    let reads = RocksThreadReadCounter()
+    return { Int(truncatingIfNeeded: reads.tombstones &- self.repeatedTombstones.load(ordering: .relaxed)) }
   }
 }
 

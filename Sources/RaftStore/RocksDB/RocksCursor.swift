@@ -87,6 +87,22 @@ final class RocksCursor {
       ?? ValuePart(0..<length, of: record)
   }
 
+  /// Copies the current key and those bytes to arrays that a scan uses again and again. Returns false at the end.
+  func copy(key: inout Bytes, value part: inout ValuePart, upTo length: Int, loadsChunks: Bool = true)
+    throws(StoreError) -> Bool
+  {
+    guard isValid else { return false }
+    defer { withExtendedLifetime(self) {} }
+    withKey { BorrowedKeyOrValue($0).copy(into: &key) }
+    let record = record
+    if case .some = ChunkedValue(stub: record) {
+      part = try value(upTo: length, loadsChunks: loadsChunks)
+    } else {
+      BorrowedKeyOrValue(record).copy(upTo: length, to: &part)
+    }
+    return true
+  }
+
   /// Moves to the first pair whose key is not less than `key`.
   func seek(_ key: Bytes) {
     key.withUnsafeBytes {

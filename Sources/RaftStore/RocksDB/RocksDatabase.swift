@@ -411,10 +411,7 @@ extension RocksDatabase: StateDevice {
   }
 
   /// Only differences on one thread mean anything, and only while other threads scan nothing but views.
-  package var skippedTombstones: Int {
-    Int(
-      truncatingIfNeeded: RocksThreadReadCounter().tombstones &- repeatedTombstones.load(ordering: .relaxed))
-  }
+  package var skippedTombstones: Int { tombstoneCounter()() }
 
   /// Removes the directory once the database is no longer used.
   package func leave() { place.leave() }

@@ -26,7 +26,8 @@ final class UncheckedDatabaseView: OrderedView {
     let fillsCache = scans.add(1, ordering: .relaxed).newValue > Self.uncachedMax
     let cursor = RocksCursor(database, at: nil, before: upper, fillsCache: fillsCache)
     cursor.seek(lower)
-    while let key = cursor.key, visit(key, try cursor.value(upTo: length)) { cursor.advance() }
+    var (key, value) = (Bytes(), ValuePart(0..<0, of: []))
+    while try cursor.copy(key: &key, value: &value, upTo: length), visit(key, value) { cursor.advance() }
     try cursor.check()
   }
 }

@@ -53,7 +53,7 @@ struct BorrowedStateKey {
   /// Does the same in an array that a scan uses again and again.
   static func copyContent(of stored: Bytes, into key: inout Bytes) {
     stored.withUnsafeBytes {
-      BorrowedKeyOrValue(UnsafeRawBufferPointer(rebasing: $0.dropFirst())).copy(into: &key)
+      BorrowedKeyOrValue(UnsafeRawBufferPointer(rebasing: $0[1...])).copy(into: &key)
     }
   }
 

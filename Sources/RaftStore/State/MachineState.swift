@@ -210,7 +210,7 @@ public final class MachineState: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     let lower = BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower)
-    let runs = TombstoneRuns(from: lower, on: device, debt: 0)
+    let runs = TombstoneRuns(from: lower, on: device, database, debt: 0)
     read { device throws(StoreError) in
       try LayeredScan(layers: layers(), base: unchecked ?? device, length: length, tombstones: runs)
         .run(from: lower, to: BorrowedStateKey.machineEnd(upper)) {
@@ -439,7 +439,7 @@ public final class MachineState: @unchecked Sendable {
   func scanStored(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    let runs = TombstoneRuns(from: lower, on: device, debt: tombstoneDebt)
+    let runs = TombstoneRuns(from: lower, on: device, database, debt: tombstoneDebt)
     read { device throws(StoreError) in
       try LayeredScan(layers: layers(), base: device, length: length, tombstones: runs)
         .run(from: lower, to: upper, visit)

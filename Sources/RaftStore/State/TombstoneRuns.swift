@@ -17,19 +17,22 @@ final class TombstoneRuns {
   /// forgetting them: a short queue has twenty, and each pop opens all files to pass them, which triples its cost.
   private(set) var debt: Int
   private(set) var ranges: [(lower: Bytes, upper: Bytes)] = []
-  private let device: any StateDevice
+  /// Returns the device's ``StateDevice/skippedTombstones``.
+  private let deviceCount: () -> Int
   private let lower: Bytes
-  /// The key at which the previous run ended.
-  private var previous: Bytes?
+  /// The key at which the previous run ended. It's a copy, so that the scan can use its own array again.
+  private var previous: Bytes = []
+  private var isFirst = true
   /// The tombstones of the current run, without those on the device.
   private var length = 0
   private var seeks = 0
   /// The device's count at the start of the current run.
   private var skippedBefore: Int
 
-  init(from lower: Bytes, on device: any StateDevice, debt: Int) {
+  init(from lower: Bytes, on device: any StateDevice, _ database: RocksDatabase?, debt: Int) {
     self.debt = debt
-    (self.lower, self.device, skippedBefore) = (lower, device, device.skippedTombstones)
+    deviceCount = database?.tombstoneCounter() ?? { device.skippedTombstones }
+    (self.lower, skippedBefore) = (lower, deviceCount())
   }
 
   func countTombstone() { length += 1 }
@@ -38,14 +41,15 @@ final class TombstoneRuns {
 
   /// Ends the current run at a key that may exist. The next run starts after that key.
   func end(at key: Bytes) {
-    let skipped = device.skippedTombstones
+    let skipped = deviceCount()
     let passed = length &+ (skipped &- skippedBefore)
     if passed &+ seeks &* Self.seekCost >= Self.lengthMin {
-      ranges.append((previous.map { $0 + [0] } ?? lower, key))
-    } else if previous == nil, passed > 0 {
+      ranges.append((isFirst ? lower : previous + [0], key))
+    } else if isFirst, passed > 0 {
       debt += passed
       if debt >= Self.debtMax { (ranges, debt) = ([(lower, key)], 0) }
     }
-    (previous, length, seeks, skippedBefore) = (key, 0, 0, skipped)
+    key.withUnsafeBytes { BorrowedKeyOrValue($0).copy(into: &previous) }
+    (isFirst, length, seeks, skippedBefore) = (false, 0, 0, skipped)
   }
 }

@@ -194,13 +194,13 @@ extension Keyspace {
   /// starts at `lower`, and ends before `upper` unless that is nil.
   mutating func scanKeys(
     namespace: Bytes, from lower: Bytes = [], to upper: Bytes? = nil,
-    _ visit: (Bytes, StoredValue.Header, inout WorkMeter) throws(CommandError) -> Bool
+    _ visit: (BorrowedBytes, StoredValue.Header, inout WorkMeter) throws(CommandError) -> Bool
   ) throws(CommandError) {
     if let upper, !lower.lexicographicallyPrecedes(upper) { return }
     try meter.charge(WorkMeter.lookupUnits)
     let range = KeyLayout.range(of: namespace)
     var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
-    var (reading, key) = (reading, Bytes())
+    var reading = reading
     // A closure that used `self` would get a copy of the whole keyspace.
     let time = time
     let isWanted = backend.scanWhileWanted(
@@ -212,10 +212,9 @@ extension Keyspace {
         try meter.note(loaded: value.total, at: stored)
         guard let header = StoredValue.Header(value.bytes), !header.isExpired(at: time) else { return true }
         reading.note(header, of: value.bytes)
-        stored[range.lower.count...].lend {
-          if $0.count == key.count { $0.copy(to: &key) } else { key = $0.array }
+        return try stored.borrow { stored throws(CommandError) in
+          try visit(stored.part(from: range.lower.count), header, &meter)
         }
-        return try visit(key, header, &meter)
       } catch {
         failure = error
         return false

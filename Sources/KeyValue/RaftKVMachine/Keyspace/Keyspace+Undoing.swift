@@ -100,7 +100,7 @@ extension Keyspace {
     for namespace in names {
       var keys: [Bytes] = []
       try scanKeys(namespace: namespace) { key, _, _ in
-        keys.append(key)
+        keys.append(key.array)
         return true
       }
       for key in keys { try remove(namespace: namespace, key: key) }

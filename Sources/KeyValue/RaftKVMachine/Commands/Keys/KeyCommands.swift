@@ -152,7 +152,7 @@ enum KeyCommands {
     try store.scanKeys(
       namespace: call.namespace, from: pattern.prefix, to: pattern.prefix.afterAllWithPrefix
     ) { key, _, meter throws(CommandError) in
-      guard try pattern.matches(key, charging: &meter) else { return true }
+      guard try pattern.matches(borrowed: key, charging: &meter) else { return true }
       bytes += key.count + 16
       found.add(key)
       return bytes <= limit.bytesMax
@@ -171,13 +171,13 @@ enum KeyCommands {
     var seed: Bytes = []
     for number in [store.randomSeed, store.time, draw] { seed.append(littleEndian: number) }
     var steps = Int(ByteHash.hash(seed, seed: 0) % UInt64(stepsMax))
-    var chosen: Bytes?
+    var (chosen, isFound) = (Bytes(), false)
     /// Returns the number of steps that it has taken.
     func advance(from lower: Bytes, _ store: inout Keyspace) throws(CommandError) -> Int {
       let before = steps
       try store.scanKeys(namespace: call.namespace, from: lower) { key, _, _ in
-        chosen = key
-        steps -= 1
+        key.copy(to: &chosen)
+        (isFound, steps) = (true, steps - 1)
         return steps >= 0
       }
       return before - steps
@@ -190,7 +190,7 @@ enum KeyCommands {
       steps %= lap
       _ = try advance(from: [], &store)
     }
-    guard let chosen else { return .null }
+    guard isFound else { return .null }
     call.context.walk?.end(at: chosen, in: call.namespace)
     return .bulk(chosen)
   }
@@ -206,7 +206,7 @@ enum KeyCommands {
     var chosen: Bytes?
     // The count includes expired keys. If the keys end too early, the first one is chosen.
     try store.scanKeys(namespace: call.namespace) { key, _, _ in
-      if chosen == nil || steps == 0 { chosen = key }
+      if chosen == nil || steps == 0 { chosen = key.array }
       steps -= 1
       return steps >= 0
     }

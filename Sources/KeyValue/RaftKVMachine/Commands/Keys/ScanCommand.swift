@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteBuffer
+
 /// The options of SCAN after the cursor.
 struct ScanOptions {
   private(set) var pattern: GlobPattern?
@@ -26,10 +28,10 @@ struct ScanOptions {
   }
 
   func allows(
-    _ key: Bytes, _ kind: StoredValue.Kind, charging meter: inout WorkMeter
+    _ key: BorrowedBytes, _ kind: StoredValue.Kind, charging meter: inout WorkMeter
   ) throws(CommandError) -> Bool {
     if let typeName, typeName != kind.typeName.uppercased() { return false }
-    return try pattern?.matches(key, charging: &meter) ?? true
+    return try pattern?.matches(borrowed: key, charging: &meter) ?? true
   }
 }
 
@@ -41,7 +43,7 @@ enum ScanCommand {
     let options = try ScanOptions(call)
     guard store.rules.scansAlongPaths else {
       let page = try LegacyScanCursor(number: number).page(options, in: call.namespace, &store)
-      return reply(page.next?.number ?? 0, page.keys[...])
+      return reply(page.next?.number ?? 0, Words(page.keys), to: call)
     }
     let landmarks = ScanKeyRange(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])
     let lower = try ScanCursor(number: number).place(among: landmarks, call.context.bookmarks, &store)
@@ -50,20 +52,25 @@ enum ScanCommand {
     while true {
       let before = store.meter.units
       let page = try page(from: lower, options, visiting: visitedMax, landmarks, &store)
-      guard let next = page.next else { return reply(0, page.keys[...]) }
+      guard let next = page.next else { return reply(0, page.keys, to: call) }
       if let cursor = try ScanCursor(to: next.key, among: landmarks, &store) {
-        return reply(cursor.number, page.keys[..<next.position])
+        return reply(cursor.number, page.keys, upTo: next.position, to: call)
       }
       let fitsLongerPage = 5 * (store.meter.units - before) < min(store.meter.unitsLeft, WorkMeter.unitsMax)
       if !fitsLongerPage, let cursor = call.context.bookmarks?.cursor(to: next.key, among: landmarks) {
-        return reply(cursor.number, page.keys[..<next.position])
+        return reply(cursor.number, page.keys, upTo: next.position, to: call)
       }
       visitedMax *= 4
     }
   }
 
-  private static func reply(_ cursor: UInt64, _ keys: ArraySlice<Bytes>) -> Reply {
-    .array([.bulk(String(cursor)), .array(keys.map { .bulk($0) })])
+  private static func reply(_ cursor: UInt64, _ keys: Words, upTo count: Int = .max, to call: CommandCall)
+    -> Reply
+  {
+    var list = ReplyListBuilder(.array, mayBeFlat: call.mayReplyFlat)
+    list.expect(items: keys.count, bytes: keys.bytes.count)
+    for index in 0..<min(count, keys.count) { keys.withWord(index) { list.add(BorrowedBytes($0)) } }
+    return .array([.bulk(String(cursor)), list.finish()])
   }
 
   /// Parses an unsigned number with an optional sign. A negative number wraps around, as in Redis.
@@ -91,8 +98,8 @@ enum ScanCommand {
   private static func page(
     from lower: Bytes, _ options: ScanOptions, visiting visitedMax: Int, _ landmarks: ScanKeyRange,
     _ store: inout Keyspace
-  ) throws(CommandError) -> (keys: [Bytes], next: (key: Bytes, position: Int)?) {
-    var keys: [Bytes] = []
+  ) throws(CommandError) -> (keys: Words, next: (key: Bytes, position: Int)?) {
+    var (found, count) = (ByteBuffer(), 0)
     var next: (key: Bytes, position: Int, common: Int)?
     var (visited, last) = (0, Bytes())
     try store.scanKeys(
@@ -100,14 +107,20 @@ enum ScanCommand {
     ) { key, header, meter throws(CommandError) in
       if visited >= options.count {
         let common = key.commonPrefixLength(with: last)
-        if common < next?.common ?? .max { next = (key, keys.count, common) }
+        if common < next?.common ?? .max { next = (key.array, count, common) }
       }
       visited += 1
-      last = key
+      if visited >= options.count { key.copy(to: &last) }
       guard visited <= visitedMax else { return false }
-      if try options.allows(key, header.kind, charging: &meter) { keys.append(key) }
+      guard try options.allows(key, header.kind, charging: &meter) else { return true }
+      found.append(upTo: 4 + key.count) {
+        $0.append(littleEndian: UInt32(key.count))
+        $0.append(string: key)
+      }
+      count += 1
       return true
     }
+    let keys = Words(found.take()[...], count: count)
     guard visited > visitedMax, let next else { return (keys, nil) }
     return (keys, (next.key, next.position))
   }

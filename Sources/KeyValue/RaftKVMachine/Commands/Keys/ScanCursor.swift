@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// The range of keys for a scan, which gives its cursors their meaning.
 struct ScanKeyRange: Equatable {
@@ -12,7 +13,7 @@ struct ScanKeyRange: Equatable {
   ) throws(CommandError) -> Bytes? {
     var first: Bytes?
     try store.scanKeys(namespace: namespace, from: prefix, to: prefix.afterAllWithPrefix) { key, _, _ in
-      first = key
+      first = key.array
       return false
     }
     return first
@@ -59,7 +60,7 @@ struct ScanCursor: Hashable {
     var turns: UInt64 = 1
     var known = landmarks.prefix.count
     while let first = try landmarks.first(with: Bytes(key[..<known]), &store), first != key {
-      let common = key.commonPrefixLength(with: first)
+      let common = key.lend { $0.commonPrefixLength(with: first) }
       guard common < key.count, let distance = Self.encoded(common - known) else { return nil }
       turns = (turns << distance.count | distance.bits) << 8 | UInt64(key[common])
       guard turns < Self.end >> Self.checkBits else { return nil }
@@ -134,12 +135,9 @@ struct ScanCursor: Hashable {
   }
 }
 
-extension Bytes {
+extension BorrowedBytes {
   /// Returns the length of the common prefix in bytes.
   func commonPrefixLength(with other: Bytes) -> Int {
-    let end = Swift.min(count, other.count)
-    var length = 0
-    while length < end, self[length] == other[length] { length += 1 }
-    return length
+    other.lend { memory.sharedCount(with: $0.memory) }
   }
 }

@@ -37,7 +37,7 @@ struct LegacyScanCursor {
       }
       guard Self.slice(of: key) >= group.slice else { return true }
       visited += 1
-      if try options.allows(key, header.kind, charging: &meter) { keys.append(key) }
+      if try options.allows(key, header.kind, charging: &meter) { keys.append(key.array) }
       isLarge = visited - before.visited > 4 * options.count
       return !isLarge
     }
@@ -61,7 +61,7 @@ struct LegacyScanCursor {
       let own = Self.slice(of: key)
       guard (slice..<end).contains(own) else { return true }
       let isAllowed = try options.allows(key, header.kind, charging: &meter)
-      found.append((own, isAllowed ? key : nil))
+      found.append((own, isAllowed ? key.array : nil))
       if found.count / 2 > max(options.count, total / 64), end - slice > 1 {
         end = slice + (end - slice) / 2
         found.removeAll { $0.slice >= end }
@@ -73,13 +73,13 @@ struct LegacyScanCursor {
     )
   }
 
-  private static func start(of key: Bytes) -> UInt64 {
+  private static func start(of key: BorrowedBytes) -> UInt64 {
     var start: UInt64 = 0
     for index in 0..<6 { start = start << 8 | (index < key.count ? UInt64(key[index]) : 0) }
     return start
   }
 
-  private static func slice(of key: Bytes) -> Int { Int(ByteHash.hash(key, seed: 0) >> 48) }
+  private static func slice(of key: BorrowedBytes) -> Int { Int(ByteHash.hash(key.array, seed: 0) >> 48) }
 
   private var lowestKey: Bytes {
     var key: Bytes = []
