@@ -241,6 +241,43 @@ struct RDBFileTests {
   @Test("have the checksum that Redis documents")
   func checksum() { #expect(CRC64.extend(0, by: bytes("123456789")[...]) == 0xE9C6_D914_C4B8_D9CA) }
 
+  @Test("have the checksum that single bits give, at any length")
+  func checksumOfWords() {
+    var random = RandomSource(seed: 1)
+    let content = (0..<300).map { _ in UInt8(random.next() % 256) }
+    let start = random.next()
+    var expected = start
+    for end in 1..<content.count {
+      expected ^= UInt64(content[end])
+      for _ in 0..<8 { expected = expected >> 1 ^ (expected & 1) &* 0x95AC_9329_AC4B_C9B5 }
+      #expect(CRC64.extend(start, by: content[1...end]) == expected, "\(end) bytes")
+    }
+  }
+
+  @Test("keep the entries of a stream, whether or not they have the fields of their node")
+  func streamNodes() throws {
+    var random = RandomSource(seed: 1)
+    let entries = (1...500).map { (time: UInt64) in
+      let words = (0...random.next() % 2).flatMap { _ in
+        [
+          bytes("f\(random.next() % 2)"),
+          Bytes(repeating: 7, count: Int(random.next() % (time < 250 ? 9 : 300))),
+        ]
+      }
+      return (id: RDBStreamID(time * time, random.next()), words: words, bytes: words.joined().count)
+    }
+    let writer = RDBWriter()
+    writer.begin(.stream, key: nil)
+    var stream = RDBStreamValueWriter(writer)
+    for entry in entries { stream.plan(bytes: entry.bytes) }
+    for entry in entries { stream.add(entry.id, entry.words, bytes: entry.bytes) }
+    stream.finish(last: entries[499].id, deleted: .zero, added: 500, groups: [])
+    var items: [RDBValueItem] = []
+    try #require(RDBDump(writer.finishDump())).read { items.append($0) }
+    let isSame = items.dropLast() == entries.map { RDBValueItem.entry($0.id, $0.words) }
+    #expect(isSame)
+  }
+
   @Test("get a large collection in pieces, with the expiry of each field after the field")
   func pieces() throws {
     var sent: [[Bytes]] = []

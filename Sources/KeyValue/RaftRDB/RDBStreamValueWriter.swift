@@ -63,11 +63,18 @@ package struct RDBStreamValueWriter {
 
   private let writer: RDBWriter
   private var (planned, written) = (NodeSplitter(), NodeSplitter())
-  private var node: [(id: RDBStreamID, words: [Bytes])] = []
+  /// The entries of the current node and their number, and the ID and the fields of its first one.
+  private var entries: ListpackBuilder
+  private var entryCount = 0
+  private var start = RDBStreamID.zero
+  private var shared: [Bytes] = []
   private var first: RDBStreamID?
   private var count: UInt64 = 0
 
-  package init(_ writer: RDBWriter) { self.writer = writer }
+  package init(_ writer: RDBWriter) {
+    self.writer = writer
+    entries = ListpackBuilder(for: writer)
+  }
 
   /// Announces an entry of about this size.
   package mutating func plan(bytes: Int) { _ = planned.starts(bytes) }
@@ -78,9 +85,23 @@ package struct RDBStreamValueWriter {
       writer.write(length: planned.nodes)
       first = id
     }
-    if written.starts(bytes) { writeNode() }
-    node.append((id, words))
-    count += 1
+    let fields = 0..<words.count / 2
+    if written.starts(bytes) {
+      writeNode()
+      (start, shared) = (id, fields.map { words[2 * $0] })
+    }
+    let before = entries.count
+    let isShared = fields.count == shared.count && fields.allSatisfy { words[2 * $0] == shared[$0] }
+    entries.add(isShared ? 2 : 0)
+    entries.add(Int64(bitPattern: id.time &- start.time))
+    entries.add(Int64(bitPattern: id.number &- start.number))
+    if !isShared { entries.add(Int64(fields.count)) }
+    for field in fields {
+      if !isShared { entries.add(words[2 * field]) }
+      entries.add(words[2 * field + 1])
+    }
+    entries.add(Int64(entries.count - before))
+    (entryCount, count) = (entryCount + 1, count + 1)
   }
 
   package mutating func finish(
@@ -114,29 +135,16 @@ package struct RDBStreamValueWriter {
   }
 
   private mutating func writeNode() {
-    guard let (start, firstWords) = node.first else { return }
-    func column(_ offset: Int, of words: [Bytes]) -> [Bytes] {
-      (0..<words.count / 2).map { words[2 * $0 + offset] }
-    }
-    let shared = column(0, of: firstWords)
-    var list = ListpackBuilder(isForLaterServers: writer.isForLaterServers || writer.isInWholeStream)
-    for number in [node.count, 0, shared.count] { list.add(Int64(number)) }
+    guard entryCount > 0 else { return }
+    var list = ListpackBuilder(for: writer)
+    for number in [exchange(&entryCount, with: 0), 0, shared.count] { list.add(Int64(number)) }
     for field in shared { list.add(field) }
     list.add(0)
-    for (id, words) in node {
-      let (fields, values) = (column(0, of: words), column(1, of: words))
-      let before = list.count
-      list.add(fields == shared ? 2 : 0)
-      list.add(Int64(bitPattern: id.time &- start.time))
-      list.add(Int64(bitPattern: id.number &- start.number))
-      if fields != shared { list.add(Int64(fields.count)) }
-      for word in fields == shared ? values[...] : words.prefix(2 * fields.count) { list.add(word) }
-      list.add(Int64(list.count - before))
-    }
-    writer.write(start.raw)
+    list.take(&entries)
+    writer.write(length: 16)
+    writer.write(raw: start)
     writer.write(list.encoded)
     if list.hasDisputedLength, !writer.isInWholeStream { writer.hasDisputedLength = true }
-    node = []
   }
 
   private func write(_ group: Group) {
@@ -211,7 +219,15 @@ private struct ListpackBuilder {
   /// The longest lengths that fit into two, three and four bytes. Earlier servers use one more byte for them.
   private static let disputedLengths = [16_383, 2_097_151, 268_435_455]
 
-  init(isForLaterServers: Bool) { self.isForLaterServers = isForLaterServers }
+  init(for writer: RDBWriter) { isForLaterServers = writer.isForLaterServers || writer.isInWholeStream }
+
+  /// Moves the elements of another list to the end of this one.
+  mutating func take(_ other: inout ListpackBuilder) {
+    elements += other.elements
+    other.elements.removeAll(keepingCapacity: true)
+    count += exchange(&other.count, with: 0)
+    hasDisputedLength = hasDisputedLength || other.hasDisputedLength
+  }
 
   var encoded: Bytes {
     var bytes = Bytes()
@@ -247,6 +263,8 @@ private struct ListpackBuilder {
   /// Appends the length of an element, with seven bits in each byte.
   private mutating func close(from start: Int) {
     let length = elements.count - start
+    count += 1
+    guard length >= 0x80 else { return elements.append(UInt8(length)) }
     var extra = (Int.bitWidth - length.leadingZeroBitCount - 1) / 7
     if Self.disputedLengths.contains(length) {
       hasDisputedLength = true
@@ -255,6 +273,5 @@ private struct ListpackBuilder {
     for index in (0...extra).reversed() {
       elements.append(UInt8(length >> (7 * index) & 0x7F) | (index == extra ? 0 : 0x80))
     }
-    count += 1
   }
 }

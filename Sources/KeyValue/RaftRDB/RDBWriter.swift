@@ -151,22 +151,18 @@ package final class RDBWriter {
     write(length: id.number)
   }
 
-  func write(raw id: RDBStreamID) { bytes += id.raw }
-}
-
-extension RDBStreamID {
-  var raw: Bytes {
-    var bytes = Bytes()
-    bytes.append(time, bigEndian: 8)
-    bytes.append(number, bigEndian: 8)
-    return bytes
+  func write(raw id: RDBStreamID) {
+    bytes.append(id.time, bigEndian: 8)
+    bytes.append(id.number, bigEndian: 8)
   }
 }
 
 extension Bytes {
   /// Appends the lowest `count` bytes of a number, lowest first.
   mutating func append(_ number: UInt64, littleEndian count: Int) {
-    for index in 0..<count { append(UInt8(truncatingIfNeeded: number >> UInt64(8 * index))) }
+    Swift.withUnsafeBytes(of: number.littleEndian) {
+      append(contentsOf: UnsafeBufferPointer(rebasing: $0.assumingMemoryBound(to: UInt8.self)[..<count]))
+    }
   }
 
   /// Appends the lowest `count` bytes of a number, highest first.

@@ -201,7 +201,8 @@ struct CollectionTests {
       if case .bulk(let dump) = run("DUMP", "x") { #expect(restore(dump) == .ok) }
       #expect(bench.run("XINFO STREAM copy FULL") == bench.run("XINFO STREAM x FULL"))
     }
-    var forged = Bytes("RN1".utf8) + [8] + StreamEntryCodec.encoded([[97], Bytes(repeating: 0, count: 8)])
+    var forged =
+      Bytes("RN1".utf8) + [8] + StreamEntryCodec.encoded([[97], Bytes(repeating: 0, count: 8)]).array
     forged.append(littleEndian: ByteHash.hash(forged, seed: 0))
     #expect(restore(forged) == .error("ERR DUMP payload version or checksum are wrong"))
   }

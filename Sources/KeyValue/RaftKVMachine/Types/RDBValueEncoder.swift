@@ -165,33 +165,35 @@ package enum RDBValueEncoder {
   )
     throws(CommandError)
   {
-    var stream = RDBStreamValueWriter(writer)
+    var (stream, words) = (RDBStreamValueWriter(writer), [Bytes]())
     try scan(record.stored(.order).array) { _, entry in stream.plan(bytes: entry.count) }
     try scan(record.stored(.order).array) { place, entry in
-      stream.add(StreamID(place.array).inRedis, StreamEntryCodec.words(entry), bytes: entry.count)
+      StreamEntryCodec.copyWords(of: entry, to: &words)
+      stream.add(StreamID(borrowed: place).inRedis, words, bytes: entry.count)
     }
     var (stored, groups) = ([StreamConsumerGroup](), [RDBStreamValueWriter.Group]())
     try scan(record.stored(.groups).array) { name, value in
       stored.append(StreamConsumerGroup(name.array, value.array))
     }
     for group in stored {
-      var (pending, consumers) = ([StreamPendingEntry](), [RDBStreamValueWriter.Group.Consumer]())
+      var (owned, released) = ([Bytes: [RDBStreamValueWriter.Group.Pending]](), [StreamPendingEntry]())
+      var (value, consumers) = (Bytes(), [RDBStreamValueWriter.Group.Consumer]())
       try scan(record.stored(.pending, group.prefix).array) {
-        pending.append(StreamPendingEntry($0.array, $1.array))
+        $1.copy(to: &value)
+        let entry = StreamPendingEntry(StreamID(borrowed: $0), value)
+        guard let owner = entry.owner else { return released.append(entry) }
+        owned[owner, default: []].append((entry.id.inRedis, offset.date(of: entry.time), entry.count))
       }
-      let owned = StreamPendingEntry.byConsumer(pending)
       try scan(record.stored(.consumers, group.prefix).array) { name, seen in
-        let own = (owned[name.array] ?? []).map {
-          (id: $0.id.inRedis, time: offset.date(of: $0.time), count: $0.count)
-        }
-        consumers.append((name.array, seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0, own))
+        let date = seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0
+        consumers.append((name.array, date, owned[name.array] ?? []))
       }
-      let released = pending.filter(\.isReleased).sorted { $0.order < $1.order }.map {
+      let free = released.sorted { $0.order < $1.order }.map {
         (id: $0.id.inRedis, time: UInt64(0), count: $0.count)
       }
       groups.append(
         .init(
-          group.name, last: group.last.inRedis, read: group.read, consumers: consumers, released: released))
+          group.name, last: group.last.inRedis, read: group.read, consumers: consumers, released: free))
     }
     let state = StreamState(record.details)
     stream.finish(

@@ -50,9 +50,11 @@ struct StreamID: Hashable, Comparable {
   init(time: UInt64 = 0, number: UInt64 = 0) { (self.time, self.number) = (time, number) }
 
   /// Creates an ID from its ``place``.
-  init(_ place: Bytes) {
+  init(_ place: Bytes) { self = place.lend { StreamID(borrowed: $0) } }
+
+  init(borrowed place: BorrowedBytes) {
     guard place.count == 17 else { return }
-    (time, number) = (place.bigEndian(at: 1), place.bigEndian(at: 9))
+    (time, number) = (place.littleEndian(at: 1).byteSwapped, place.littleEndian(at: 9).byteSwapped)
   }
 
   /// Parses an ID in the format of clients.
@@ -129,10 +131,13 @@ struct StreamState {
 
 /// The encoding of a stream entry, which is a list of fields with their values.
 enum StreamEntryCodec {
-  static func encoded(_ words: some Sequence<Bytes>) -> Bytes {
-    var writer = ByteWriter()
-    for word in words { writer.write(word) }
-    return writer.bytes
+  static func encoded(_ words: [Bytes]) -> InlineBytes {
+    InlineBytes(upTo: words.reduce(0) { $0 + 4 + $1.count }) { entry in
+      for word in words {
+        entry.append(littleEndian: UInt32(word.count))
+        entry.append(word)
+      }
+    }
   }
 
   /// Returns the entry with the last words of a request, which already have its format.
@@ -150,8 +155,18 @@ enum StreamEntryCodec {
 
   static func words(_ value: some ByteString) -> [Bytes] {
     var words: [Bytes] = []
-    visitWords(in: value) { words.append($0.array) }
+    copyWords(of: value, to: &words)
     return words
+  }
+
+  /// Replaces some words with those of an entry. Their arrays are used again if they are long enough.
+  static func copyWords(of value: some ByteString, to words: inout [Bytes]) {
+    var count = 0
+    visitWords(in: value) {
+      if count < words.count { $0.copy(to: &words[count]) } else { words.append($0.array) }
+      count += 1
+    }
+    if count < words.count { words.removeLast(words.count - count) }
   }
 
   static func wordCount(_ value: some ByteString) -> Int {

@@ -63,7 +63,7 @@ struct RestoreValueBuilder {
     return true
   }
 
-  private mutating func append(_ value: Bytes, at key: BorrowedBytes, _ store: inout Keyspace)
+  private mutating func append(_ value: some ByteString, at key: BorrowedBytes, _ store: inout Keyspace)
     throws(CommandError)
     -> Bool
   {
@@ -191,7 +191,8 @@ struct RestoreValueBuilder {
 extension StoredCollection {
   /// Adds an entry to the end of the tree, if that takes whole pages. As a method, it spares the builder a copy of its record.
   fileprivate mutating func append(
-    _ value: Bytes, at key: BorrowedBytes, with appender: inout TreeAppender, _ store: inout Keyspace
+    _ value: some ByteString, at key: BorrowedBytes, with appender: inout TreeAppender,
+    _ store: inout Keyspace
   ) throws(CommandError) -> Bool {
     guard changesByPages(by: store.rules) else { return false }
     try value.borrow { value throws(CommandError) in try appender.add(key, value, to: &self, &store) }
