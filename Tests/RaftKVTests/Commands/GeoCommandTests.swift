@@ -45,6 +45,31 @@ struct GeoCommandTests {
     }
   }
 
+  @Test("an area gives the distances between single places, to the last bit")
+  func sharedSines() {
+    var random = RandomSource(seed: 1)
+    func draw() -> Double { Double(random.index(below: 2_001) - 1_000) / 1_000 }
+    for round in 0..<4_000 {
+      let center = GeoPoint(longitude: 180 * draw(), latitude: 85 * draw())
+      let degrees = 360 / Double(1 << (round % 16))
+      let point = GeoPoint(
+        longitude: center.longitude + (round % 5 == 0 ? 0 : degrees * draw()),
+        latitude: max(min(center.latitude + (round % 7 == 0 ? 0 : degrees * draw()), 85), -85))
+      let foot = GeoPoint(longitude: center.longitude, latitude: point.latitude)
+      let (meters, width, height) = (
+        center.distance(to: point), point.distance(to: foot), center.distance(to: foot)
+      )
+      func distance(in shape: GeoArea.Shape) -> Double? {
+        GeoArea(center: center, shape: shape).distance(to: point)
+      }
+      #expect(distance(in: .circle(radius: meters)) == meters)
+      #expect(distance(in: .circle(radius: meters.nextDown)) == nil)
+      #expect(distance(in: .box(width: 2 * width, height: 2 * height)) == meters)
+      #expect(distance(in: .box(width: 2 * width.nextDown, height: 2 * height)) == nil)
+      #expect(distance(in: .box(width: 2 * width, height: 2 * height.nextDown)) == nil)
+    }
+  }
+
   @Test("any score stands for a place", arguments: ["-inf", "-1", "0.5", "1e19", "1e300", "inf"])
   func scores(score: String) {
     let bench = CommandBench()

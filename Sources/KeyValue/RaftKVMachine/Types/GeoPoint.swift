@@ -25,16 +25,43 @@ struct GeoPoint: Hashable {
     return String(shifts.map { (shift: Int) -> Character in letters[Int((number >> shift) & 31)] }) + "0"
   }
 
+  /// The radius of its circle of latitude, as a part of the earth's.
+  var cosine: Double { LuaMath.sine(latitude * Self.radiansPerDegree, quarter: 1) }
+
   /// Returns the length of the shortest way to another place, in meters.
-  func distance(to other: GeoPoint) -> Double {
-    let across = LuaMath.sine(
-      (other.longitude * Self.radiansPerDegree - longitude * Self.radiansPerDegree) / 2, quarter: 0)
-    let (own, others) = (latitude * Self.radiansPerDegree, other.latitude * Self.radiansPerDegree)
-    guard across != 0 else { return Self.earthRadius * abs(others - own) }
-    let along = LuaMath.sine((others - own) / 2, quarter: 0)
-    let cosines = LuaMath.sine(own, quarter: 1) * LuaMath.sine(others, quarter: 1)
-    let haversine = along * along + cosines * across * across
-    return 2 * Self.earthRadius * LuaMath.arcsine(min(haversine, 1).squareRoot())
+  func distance(to other: GeoPoint) -> Double { GeoWay(from: self, cosine, to: other).length }
+}
+
+/// The shortest way between two places. A search spends most of its time on sines, so it computes each only once.
+private struct GeoWay {
+  /// The difference of the latitudes in radians, and the sine of half that of the longitudes.
+  private let rise: Double
+  private let across: Double
+  private let cosines: (start: Double, end: Double)
+
+  init(from start: GeoPoint, _ cosine: Double, to end: GeoPoint) {
+    let unit = GeoPoint.radiansPerDegree
+    rise = Self.rise(from: start, to: end)
+    across = LuaMath.sine((end.longitude * unit - start.longitude * unit) / 2, quarter: 0)
+    cosines = (cosine, end.cosine)
+  }
+
+  static func rise(from start: GeoPoint, to end: GeoPoint) -> Double {
+    end.latitude * GeoPoint.radiansPerDegree - start.latitude * GeoPoint.radiansPerDegree
+  }
+
+  /// The length in meters.
+  var length: Double {
+    guard across != 0 else { return GeoPoint.earthRadius * abs(rise) }
+    let along = LuaMath.sine(rise / 2, quarter: 0)
+    return Self.meters(haversine: along * along + cosines.start * cosines.end * across * across)
+  }
+
+  /// The distance from the end to the place at its latitude on the meridian of the start.
+  var width: Double { Self.meters(haversine: cosines.end * cosines.end * across * across) }
+
+  private static func meters(haversine: Double) -> Double {
+    2 * GeoPoint.earthRadius * LuaMath.arcsine(min(haversine, 1).squareRoot())
   }
 }
 
@@ -114,21 +141,28 @@ struct GeoArea {
 
   let center: GeoPoint
   let shape: Shape
+  private let cosine: Double
+
+  init(center: GeoPoint, shape: Shape) { (self.center, self.shape, cosine) = (center, shape, center.cosine) }
 
   /// The number of edges that each place is compared with.
   var edgeCount: Int { if case .polygon(let polygon) = shape { polygon.vertices.count } else { 0 } }
 
   /// Returns the distance from the center in meters, or nil if the place is outside.
   func distance(to point: GeoPoint) -> Double? {
+    let northward = GeoPoint.earthRadius * abs(GeoWay.rise(from: center, to: point))
     switch shape {
     case .circle(let radius):
-      let distance = center.distance(to: point)
+      // No way is shorter than its northward part. The margin is far above any error of rounding.
+      guard northward <= radius + 10 else { return nil }
+      let distance = GeoWay(from: center, cosine, to: point).length
       return distance <= radius ? distance : nil
     case .box(let width, let height):
-      let foot = GeoPoint(longitude: center.longitude, latitude: point.latitude)
-      guard center.distance(to: foot) <= height / 2, point.distance(to: foot) <= width / 2 else { return nil }
-      return center.distance(to: point)
-    case .polygon(let polygon): return polygon.contains(point) ? center.distance(to: point) : nil
+      guard northward <= height / 2 else { return nil }
+      let way = GeoWay(from: center, cosine, to: point)
+      return way.width <= width / 2 ? way.length : nil
+    case .polygon(let polygon):
+      return polygon.contains(point) ? GeoWay(from: center, cosine, to: point).length : nil
     }
   }
 
