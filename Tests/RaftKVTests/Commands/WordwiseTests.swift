@@ -52,6 +52,42 @@ struct WordwiseTests {
     }
   }
 
+  @Test("an estimate is that of the registers one by one", arguments: [2, 12, 32, 33, 51])
+  func estimate(runEnd: Int) throws {
+    var random = RandomSource(seed: UInt64(runEnd))
+    for lowest in [0, runEnd / 2, runEnd - 1] {
+      let registers = (0..<16_384).map { _ in UInt8(lowest + random.index(below: runEnd - lowest)) }
+      var histogram = [Double](repeating: 0, count: 51)
+      for run in registers { histogram[Int(run)] += 1 }
+      var (power, weight) = (histogram[0] / 16_384, 1.0)
+      var sigma = power
+      for _ in 0..<64 { (power, sigma, weight) = (power * power, sigma + power * power * weight, 2 * weight) }
+      let sum = histogram[1...].reversed().reduce(0) { ($0 + $1) / 2 } + 16_384 * sigma
+      let expected = Int64(exactly: (0.721347520444481703680 * 0x1p28 / sum).rounded()) ?? .max
+      let estimate = try #require(HyperLogLog(Self.dense(registers), rules: .latest)).estimate
+      #expect(estimate == expected, "from \(lowest) on")
+    }
+  }
+
+  @Test("BITOP ONE has the bits that exactly one string has, whatever their lengths")
+  func onlyOnce() {
+    var (log, random) = (MachineLog(), RandomSource(seed: 1))
+    for _ in 0..<20 {
+      let values = (0..<3).map { _ in
+        (0...random.index(below: 100)).map { _ in UInt8(random.index(below: 256)) }
+      }
+      var counts = [Int](repeating: 0, count: 8 * values.reduce(0) { max($0, $1.count) })
+      for (number, value) in values.enumerated() {
+        let words = [Bytes("SET".utf8), Bytes("\(number)".utf8), value]
+        log.apply(.run([KeyValueCall(namespace: MachineLog.namespace, arguments: words)]))
+        for bit in 0..<8 * value.count { counts[bit] += Int(value[bit / 8] >> (bit % 8) & 1) }
+      }
+      var expected = Bytes(repeating: 0, count: counts.count / 8)
+      for bit in counts.indices where counts[bit] == 1 { expected[bit / 8] |= 1 << (bit % 8) }
+      #expect(log.run(["BITOP ONE one 0 1 2", "GET one"]).last == .bulk(expected))
+    }
+  }
+
   @Test("bits are counted and found in any range", arguments: [70, 70_000])
   func bits(length: Int) {
     var (log, random) = (MachineLog(), RandomSource(seed: UInt64(length)))

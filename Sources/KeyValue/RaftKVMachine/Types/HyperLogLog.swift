@@ -188,32 +188,44 @@ extension HyperLogLog {
   /// estimation algorithms for HyperLogLog sketches", algorithm 6), which needs no corrections for small or
   /// large counts.
   package var estimate: Int64 {
-    let histogram = histogram
     let count = Double(Self.registerCount)
-    var sum = count * Self.tau((count - Double(histogram[Self.longestRun + 1])) / count)
-    for run in stride(from: Self.longestRun, through: 1, by: -1) {
-      sum = (sum + Double(histogram[run])) * 0.5
+    var (sum, zeros) = bytes.lend {
+      Self.hasLongRun($0) ? Self.sum(ofAnyRuns: $0) : Self.sum(ofShortRuns: $0)
     }
-    sum += count * Self.sigma(Double(histogram[0]) / count)
+    sum += count * Self.sigma(Double(zeros) / count)
     // The factor is 1 / (2 ln 2).
     let estimate = 0.721347520444481703680 * count * count / sum
     // A string set by a client can have the longest run in every register, which stands for infinity.
     return estimate < 0x1p63 ? Int64(estimate.rounded(.toNearestOrAwayFromZero)) : .max
   }
 
-  /// The number of registers with each value.
-  private var histogram: [Int] {
-    // Neighbors are often equal, and each would wait for the increment of the one before. So they count in eight tables.
-    var tables = [UInt16](repeating: 0, count: 8 * 64)
-    tables.withUnsafeMutableBufferPointer { tables in
-      bytes.lend { bytes in
-        for number in 0..<Self.registerCount / 8 {
-          let group = Self.group(number, in: bytes)
-          for place in 0..<8 { tables[64 &* place &+ Int(group &>> (6 &* place) & 0x3F)] &+= 1 }
-        }
+  /// Returns the estimator's sum over the registers above 0, which mostly add 2^-run, and the number of the others.
+  private static func sum(ofAnyRuns bytes: BorrowedBytes) -> (sum: Double, zeros: Int) {
+    var histogram = [Int](repeating: 0, count: 64)
+    for index in 0..<registerCount { histogram[Int(register(index, in: bytes))] += 1 }
+    let count = Double(registerCount)
+    var sum = count * tau((count - Double(histogram[longestRun + 1])) / count)
+    for run in (1...longestRun).reversed() { sum = (sum + Double(histogram[run])) * 0.5 }
+    return (sum, histogram[0])
+  }
+
+  /// For the twelve bits of two registers, their part of that sum in units of 2^-31, and from bit 48 on their zeros.
+  private static let pairWeights: [UInt64] = (0..<1 << 12).map { pair in
+    [pair & 0x3F, pair >> 6].reduce(0) { $0 + ($1 == 0 ? 1 << 48 : 1 << (31 - $1)) }
+  }
+
+  /// Returns the same for runs up to 31. No step of their sum rounds, so integers give the same bits in any order.
+  private static func sum(ofShortRuns bytes: BorrowedBytes) -> (sum: Double, zeros: Int) {
+    precondition(bytes.count == length, "a count has all registers")
+    var total: UInt64 = 0
+    pairWeights.withUnsafeBufferPointer { weights in
+      for number in 0..<registerCount / 8 {
+        let group = Int(group(number, in: bytes))
+        total &+= weights[group & 0xFFF] &+ weights[group >> 12 & 0xFFF]
+        total &+= weights[group >> 24 & 0xFFF] &+ weights[group >> 36]
       }
     }
-    return (0..<64).map { value in (0..<8).reduce(0) { $0 + Int(tables[64 * $1 + value]) } }
+    return (Double(total & (1 << 48 - 1)) * 0x1p-31, Int(total >> 48))
   }
 
   private static func sigma(_ start: Double) -> Double {

@@ -17,14 +17,16 @@ enum HyperLogLogCommands {
     let (words, elements, rules) = (call.arguments, 2..<call.count, store.rules)
     // Most elements raise no register, and then need no copy of the count.
     var payload: Bytes?
-    let old = try store.find(call.namespace, call.key, upTo: .max) { _, bytes in
-      let staysSame =
-        HyperLogLog.isDense(bytes, rules: rules)
-        && elements.allSatisfy {
-          words.withWord($0) { HyperLogLog.covers(BorrowedBytes($0), in: bytes) }
-        }
-      if !staysSame { payload = bytes.array }
-    }?.header
+    let old = try call.lend(1) { key throws(CommandError) in
+      try store.find(call.namespace, key, upTo: .max) { _, bytes in
+        let staysSame =
+          HyperLogLog.isDense(bytes, rules: rules)
+          && elements.allSatisfy {
+            words.withWord($0) { HyperLogLog.covers(BorrowedBytes($0), in: bytes) }
+          }
+        if !staysSame { payload = bytes.array }
+      }?.header
+    }
     guard old?.kind.isString ?? true else { throw .wrongType }
     try store.meter.charge(HyperLogLog.readingWork)
     var count =

@@ -55,17 +55,12 @@ enum BitOperationCommands {
     var single = isOne ? [] : try StoredString.find(call[3], in: call.namespace, &store)?.payload ?? []
     var union = Bytes(repeating: 0, count: single.count)
     for index in (isOne ? 3 : 4)..<call.count {
-      var other = try StoredString.find(call[index], in: call.namespace, &store)?.payload ?? []
+      let other = try StoredString.find(call[index], in: call.namespace, &store)?.payload ?? []
       let length = max(union.count, other.count)
       try store.meter.charge(8 * length)
       single.extend(to: length)
       union.extend(to: length)
-      if isOne {
-        other.extend(to: length)
-        var repeated = other
-        join(&repeated, with: union, by: &)
-        join(&single, with: repeated, by: |)
-      }
+      if isOne { add(common: union, other, to: &single) }
       join(&union, with: other, by: |)
     }
     switch word {
@@ -94,6 +89,16 @@ enum BitOperationCommands {
     result.withUnsafeMutableBufferPointer { result in
       other.withUnsafeBufferPointer {
         for place in $0.indices { result[place] = operation(result[place], $0[place]) }
+      }
+    }
+  }
+
+  /// Sets the bits that two strings have in common. The second one is the shortest of all three.
+  private static func add(common one: Bytes, _ other: Bytes, to result: inout Bytes) {
+    precondition(other.count <= min(one.count, result.count), "the others are at least as long")
+    result.withUnsafeMutableBufferPointer { result in
+      one.withUnsafeBufferPointer { one in
+        other.withUnsafeBufferPointer { for place in $0.indices { result[place] |= one[place] & $0[place] } }
       }
     }
   }
