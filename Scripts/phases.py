@@ -31,6 +31,8 @@ BOTH_STORES = ("FailoverTests", "RealSizeTests")
 MEMORY_LIMIT = "test_memory_limit"
 # It needs the previous release.
 CONVERSION = "test_conversion"
+# It follows the newest Redis and Valkey, whose next release would fail an unrelated change.
+NEWER_REDIS = "test_newer_redis"
 IMPORTS = (
     "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
     "busy full_buffer crash functions high_database dead_leader cut_load planted early_client shards_in_turn "
@@ -160,7 +162,7 @@ def processes(tests: list[Test]) -> list[Check]:
     return [
         scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
         scenario("imports", f"test-importing.py {RELEASE} {IMPORTS}"),
-        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION)),
+        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION, NEWER_REDIS)),
         *suites((test for test in own if test.has_processes), "database"),
         *suites(test for test in own if test.is_long and not test.has_processes),
         *suites((test for test in shells if not test.is_long), sockets="dispatch"),
@@ -221,12 +223,20 @@ def processes_more(tests: list[Test]) -> list[Check]:
     """Only a debug build checks its invariants, so the memory store gets that build where it is fast enough."""
     own = [test for test in tests if test.has_processes and test.is_long and test.phase.startswith("processes")]
     slow = {"heavy", "long"}
+    # A check with a network of its own can't fetch them.
+    servers = [
+        tool("newest Redis", "Scripts/install-redis.sh redis-server", is_calm=False),
+        tool("newest Valkey", "Scripts/install-redis.sh valkey-server", "newest Redis", is_calm=False),
+    ]
+    newer = pytest(NEWER_REDIS)
+    newer.after = servers[-1].name
     return [
         scenario("life", f"life.py {SHIPPED} --short", 2_400),
         scenario("imports with few rights", f"test-importing.py {RELEASE} few_rights"),
         pytest("test_moving", "heavy"),
         pytest("test_moving", executable=".build/debug/raftnode"),
-        pytest("test_newer_redis"),
+        *servers,
+        newer,
         *suites((test for test in own if test.phase == "processes-more"), "database"),
         *suites((test for test in own if test.own_traits & slow or test.suite in BOTH_STORES), "memory"),
         *suites(test for test in own if not test.traits & slow),
