@@ -10,6 +10,7 @@ import ssl
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -306,14 +307,18 @@ def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> Non
             command = f"RAFTNODE_PASSWORD=secret raftnode status --json --ip {node.address} --user root || true"
             return {each["code"]: each for each in json.loads(shell.run(command))["troubles"]}
 
+        def explained(code: str, reason: str) -> JSON:
+            # While it hashes passwords, the node reports a pending file without a reason.
+            problem = problems().get(code)
+            return problem if problem and reason in problem["what"] else None
+
         for text, code, reason in [
             (f"{SECURE}config set maxmemory much", "provision_invalid", "line 3: maxmemory is 'much'"),
             ("user add root --role read --password-file ../password", "provision_pending", "nobody could change"),
         ]:
             declare(cluster, text)
-            problem = eventually(f"status reports {code}", lambda code=code: problems().get(code), 30)
+            problem = eventually(f"status reports {code} with {reason!r}", partial(explained, code, reason), 30)
             assert problem["node"] == node.address
-            assert reason in problem["what"]
             assert problem["do"]
             declare(cluster, SECURE)
             eventually("the problem ends", lambda code=code: code not in problems())
