@@ -7,6 +7,8 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from harness.redis_server import plain
+
 from .results import Result
 
 Relation = Callable[[Result, Result], bool]
@@ -24,7 +26,13 @@ class Correction:
     diverges: bool = False
 
 
-CORRECTIONS: list[Correction] = []
+CORRECTIONS: list[Correction] = [
+    Correction(
+        "documents have the ACL category `json`",
+        "ACL CAT$",
+        lambda old, new: [*plain(old.reply), b"json"] == plain(new.reply),
+    ),
+]
 
 
 def correction(old: Result, new: Result, earlier: Sequence[Result]) -> Correction | None:
