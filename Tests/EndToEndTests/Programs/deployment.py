@@ -96,7 +96,8 @@ def check_build(build: dict[str, str]) -> None:
     sent = set(re.findall(r"^!(.*)", (ROOT / ".dockerignore").read_text(), re.MULTILINE))
     needed = set(re.findall(r'"([A-Z]\w+)/', (ROOT / "Package.swift").read_text())) & set(os.listdir(ROOT))
     for name in ["Containerfile", "Scripts/package.sh"]:
-        needed |= set(re.findall(r"Scripts/[\w.-]+|Packaging|\w+\.md|LICENSE", (ROOT / name).read_text()))
+        steps = re.sub(r"^#.*", "", (ROOT / name).read_text(), flags=re.MULTILINE)
+        needed |= set(re.findall(r"Scripts/[\w.-]+|Packaging|\w+\.md|LICENSE", steps))
     assert needed <= sent, f".dockerignore leaves out {needed - sent}"
 
 
