@@ -128,7 +128,7 @@ extension EndToEnd {
           try peer.send(peer.hello())
           let welcome = try Welcome(try #require(try peer.receive()))
           #expect(welcome.identity.address == cluster.nodes[0].address)
-          let term = Term(1_000)
+          let term = Term(UInt64(leader.term + 1_000))
           try peer.send(peer.frame(to: NodeID(77), term: term, .timeoutNow))
           try peer.send(
             peer.frame(
@@ -136,7 +136,7 @@ extension EndToEnd {
               .heartbeat(Heartbeat(commitIndex: .zero, heldByAll: .zero, round: 1))))
           try cluster.nodes[0].awaitLog("was dropped")
           let after = try cluster.awaitLeader()
-          #expect(after.term < 1_000)
+          #expect(after.term < leader.term + 1_000)
           #expect(after.node === leader.node || after.term > leader.term)
         }
       }
@@ -152,7 +152,8 @@ extension EndToEnd {
           try peer.send(peer.hello())
           let welcome = try Welcome(try #require(try peer.receive()))
           let beat = Heartbeat(commitIndex: .zero, heldByAll: .zero, round: 1)
-          try peer.send(peer.frame(to: welcome.identity.node, term: Term(1_000), .heartbeat(beat)))
+          let term = Term(UInt64(leader.term + 1_000))
+          try peer.send(peer.frame(to: welcome.identity.node, term: term, .heartbeat(beat)))
           try leader.node.awaitLog("it is not a member of this cluster")
           #expect(try leader.node.status()?.term == target.term)
         }
