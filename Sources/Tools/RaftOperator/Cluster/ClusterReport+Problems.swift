@@ -260,7 +260,7 @@ extension ClusterReport {
       return Problem(
         .emptyMember, at: address,
         "The node at \(address) has no data, and is trying to join"
-          + (obstacle.map { ", but was not admitted: \($0)." } ?? "."),
+          + (obstacle.map { ". It is waiting: \($0)." } ?? "."),
         advice: needsOperator
           ? "If it was started with the wrong --volume, or with another --store"
             + (newest.hasSites ? " or --site \(member.site)" : "") + ", start it with the right options. "
