@@ -30,7 +30,7 @@ CORRECTIONS: list[Correction] = [
     Correction(
         "documents have the ACL category `json`",
         "ACL CAT$",
-        lambda old, new: [*plain(old.reply), b"json"] == plain(new.reply),
+        lambda old, new: [*map(plain, old.reply.items), b"json"] == plain(new.reply),
     ),
 ]
 
