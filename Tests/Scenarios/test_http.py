@@ -437,12 +437,29 @@ def exchange(node, text):
         return client.input.read().decode()
 
 
+def last_get(key):
+    return f"GET /v1/keys/{key} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+
+
+def test_a_proxy_that_adds_no_header_lends_its_address_to_nobody(node):
+    # What nginx sends for `proxy_pass` alone, here also after a request that was admitted on the same connection.
+    rest = f"HTTP/1.0\r\nHost: 127.0.0.1:{node.port}\r\nConnection: close\r\n\r\n"
+    put = f"PUT /v1/keys/proxied HTTP/1.1\r\nHost: 127.0.0.1:{node.port}\r\nContent-Length: 8\r\n\r\nprecious"
+    for start in ("GET /v1/keys/proxied", "DELETE /v1/keys/proxied", "GET /v1/keys"):
+        for before in (put, ""):
+            text = exchange(node, f"{before}{start} {rest}")
+            assert re.findall(r"HTTP/1.1 (\d+) ", text) == ["204"] * bool(before) + ["401"], start
+            assert "login_required" in text and "precious" not in text
+    assert exchange(node, f"GET /metrics {rest}").startswith("HTTP/1.1 200 ")
+    assert exchange(node, last_get("proxied")).endswith("\r\n\r\nprecious")
+
+
 def test_requests_on_one_connection_run_in_order(node):
     put = "PUT /v1/keys/order HTTP/1.1\r\nHost: x\r\n"
     get = "GET /v1/keys/order HTTP/1.1\r\nHost: x\r\n\r\n"
     requests = [f"{put}Content-Length: 3\r\n\r\n{n:03}{get}" for n in range(50)]
     requests += [f"{put}Transfer-Encoding: chunked\r\n\r\n1\r\n9\r\n2;a\r\n99\r\n0\r\n\r\n{get.replace('GET', 'HEAD')}"]
-    text = exchange(node, "".join(requests) + "GET /v1/keys/order HTTP/1.0\r\n\r\n" + get)
+    text = exchange(node, "".join(requests) + last_get("order") + get)
     assert re.findall(r"\r\n\r\n(\d+)", text) == [f"{n:03}" for n in range(50)] + ["999"]
     dates = re.findall(r"Date: (.*)\r", text)
     assert len(dates) == text.count("HTTP/1.1 20") == 103
@@ -464,14 +481,15 @@ def test_a_body_is_awaited_only_for_a_request_that_may_run(node):
         client.socket.sendall(head.format("awaited", 9).encode() + b"cut")
         client.socket.shutdown(1)
         assert b" 204 " not in client.input.read()
-    assert exchange(node, "GET /v1/keys/awaited HTTP/1.0\r\n\r\n").endswith("\r\n\r\nok")
+    assert exchange(node, last_get("awaited")).endswith("\r\n\r\nok")
 
 
 def test_refusals_follow_the_rfcs(node):
     hidden = "PUT /v1/keys/hidden HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"
     for head, status in [
         ("GET /livez HTTP/1.1", 400), ("HEAD /livez HTTP/1.1", 400), ("HEAD /nothing HTTP/1.0", 404),
-        ("HEAD /v1/keys/absent HTTP/1.0", 404), ("HEAD /v1/watch HTTP/1.1\r\nHost: x", 200),
+        ("HEAD /v1/keys/absent HTTP/1.1\r\nHost: x\r\nConnection: close", 404),
+        ("HEAD /v1/watch HTTP/1.1\r\nHost: x", 200),
         (f"HEAD / HTTP/1.1\r\nA: {'a' * 20_000}", 431), (f"GET /{'a' * 20_000} HTTP/1.1", 414),
         (f"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: {len(hidden)}", 405),
         (f"PUT /v1/nothing HTTP/1.1\r\nHost: x\r\nContent-Length: {len(hidden)}", 404),
@@ -482,4 +500,4 @@ def test_refusals_follow_the_rfcs(node):
         assert fields.startswith(f"HTTP/1.1 {status} ") and "\r\nDate: " in fields, head[:40]
         assert "Connection: close" in fields and "Date" not in body and bool(body) != head.startswith("HEAD"), head[:40]
         assert ("\r\nAllow: GET, HEAD" in fields) == (status == 405)
-    assert exchange(node, "GET /v1/keys/hidden HTTP/1.0\r\n\r\n").startswith("HTTP/1.1 404 ")
+    assert exchange(node, last_get("hidden")).startswith("HTTP/1.1 404 ")

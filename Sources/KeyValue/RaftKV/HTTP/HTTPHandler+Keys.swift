@@ -13,7 +13,7 @@ extension HTTPHandler {
     let edition = access.edition
     if let admitted, admitted.edition == edition, admitted.host.elementsEqual(request.host),
       Self.areEqual(admitted.authorization, request[.authorization]),
-      admitted.authorization != nil || !request.isForwarded
+      admitted.authorization != nil || !request.mayBeForwarded
     {
       return route(request)
     }
@@ -23,9 +23,9 @@ extension HTTPHandler {
         return send(KeyAPIError(status == .unauthorized ? "login_required" : "cross_site", reason).response)
       }
       // A proxy that was set up for the metrics would otherwise publish the keys, because it calls from a trusted address.
-      if request.isForwarded, !viewer(login).isProven {
-        return send(
-          KeyAPIError("login_required", "a request for keys through a proxy needs a login").response)
+      if request.mayBeForwarded, !viewer(login).isProven {
+        let reason = "a request for keys needs a login if it comes through a proxy, or in HTTP/1.0"
+        return send(KeyAPIError("login_required", reason).response)
       }
       admitted = (request[.authorization].map { Bytes($0) }, Bytes(request.host), edition)
       route(request)

@@ -80,8 +80,9 @@ package struct HTTPRequest: Sendable {
   /// Whether the client wants only the header.
   package var isHead: Bool { method == .head }
   package var hasBody: Bool { bodyLength != 0 }
-  /// Whether a proxy says that it has passed the request on.
-  package var isForwarded: Bool { fields.contains { $0.field.isOfProxy } }
+  /// Whether the request shows signs of a proxy. By default, nginx adds no header, but speaks HTTP/1.0, which browsers and
+  /// client libraries don't.
+  package var mayBeForwarded: Bool { isVersion10 || fields.contains { $0.field.isOfProxy } }
 
   /// The path as it was sent, and the part of the target after the question mark.
   package var encodedPath: ArraySlice<UInt8> { bytes[pathRange] }
