@@ -18,6 +18,14 @@ struct JoinDecisionTests {
       learners: learners.map(\.id))
   }
 
+  @Test("a node that the leader is still adding isn't reported as refused")
+  func waitingIsNoRefusal() {
+    #expect(
+      Problem.notAdmitted("a:1", reason: "the leader is adding this node").what
+        == "a:1 is not in a cluster yet. It is trying to join, and is waiting: the leader is adding this node"
+    )
+  }
+
   @Test("a new node becomes a learner, then a voter, and then no changes are left")
   func steps() throws {
     let new = member(4, "d:1")

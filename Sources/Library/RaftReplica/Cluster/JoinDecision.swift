@@ -172,12 +172,12 @@ struct JoiningNodes: Sendable {
 }
 
 extension Problem {
-  /// Returns the problem of a node that asks to join, with the leader's reason if it has refused.
+  /// Returns the problem of a node that asks to join, with the reason if one is known. That may be a refusal, or a delay.
   package static func notAdmitted(_ address: String, reason: String?) -> Problem {
     Problem(
       .notAdmitted, at: address,
       "\(address) is not in a cluster yet. It is trying to join"
-        + (reason.map { ", but was not admitted: \($0)" } ?? "."),
+        + (reason.map { ", and is waiting: \($0)" } ?? "."),
       advice: "It keeps trying. If the reason does not go away by itself, resolve it, or stop that node.")
   }
 }

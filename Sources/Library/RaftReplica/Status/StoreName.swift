@@ -28,8 +28,8 @@ extension NodeStatus {
 
   /// The ``joinObstacle`` of a node with the store `log`, if its cluster has in-memory members and may still be downgraded.
   package static var obstacleInMemory: String {
-    "the cluster is in memory, and the store log needs feature level \(FeatureLevel.ofLogStore): "
-      + "start this node without --store, or with --store memory"
+    "the cluster is in memory, and the store log needs feature level \(FeatureLevel.ofLogStore). "
+      + "A node without --store joins in memory by itself; any other needs --store memory"
   }
 
   /// Returns the ``joinObstacle`` of a node with the store `log`, if its cluster is below the level of that store.

@@ -215,7 +215,7 @@ extension MemberCommand {
             + (learner.isVoter || view.isStandby(learner) || view.members.count(where: \.isVoter) < 3
               ? "" : "; it becomes a voter once it has kept up for ten seconds")
         }
-        if let obstacle = newcomer.joinObstacle { return "\(address) is not admitted: \(obstacle)" }
+        if let obstacle = newcomer.joinObstacle { return "\(address) is waiting to join: \(obstacle)" }
         return newcomer.awaited.isEmpty
           ? "\(address) is trying to join"
           : "\(address) is waiting for \(Words.list(newcomer.awaited)): do its --peers belong to this cluster?"

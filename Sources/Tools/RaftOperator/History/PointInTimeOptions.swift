@@ -40,7 +40,7 @@ package struct PointInTimeOptions: ParsableArguments {
     StandardError.write("raftnode: \(option) is \(CalendarTime.text(milliseconds: time.milliseconds))")
     if let zone = time.assumedZone {
       StandardError.write(
-        "raftnode: '\(text)' has no zone, so it is read as \(zone). The status page and raftnode history show UTC; "
+        "raftnode: '\(text)' has no zone, so it is read as \(zone). The console and raftnode history show UTC; "
           + "for such a time, add UTC")
     }
     return time

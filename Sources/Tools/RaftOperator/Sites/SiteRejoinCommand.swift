@@ -123,7 +123,7 @@ extension SiteCommand {
           + (own?.receivedSnapshotBytes.map { ", with \($0) bytes of a snapshot" } ?? "")
       }
       guard let own else { return "\(address) is restarting; if a program embeds it, start that again" }
-      return own.joinObstacle.map { "\(address) is not admitted: \($0)" } ?? "\(address) is trying to join"
+      return own.joinObstacle.map { "\(address) is waiting to join: \($0)" } ?? "\(address) is trying to join"
     }
   }
 }
