@@ -4,14 +4,16 @@
 
 # The compiler allocates many small objects. With these, glibc keeps more of them at hand, and takes memory in huge pages.
 export GLIBC_TUNABLES=glibc.malloc.tcache_count=1000:glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
-# Compiling modules as a whole saves some time in a build that nobody edits.
-if [ -n "${WHOLE_MODULES:-}" ]; then
-  set -- -Xswiftc -whole-module-optimization -Xswiftc -num-threads -Xswiftc 2 -Xswiftc -disable-batch-mode "$@"
-fi
-# The compiler checks its own output only for code that is optimized.
 case " $* " in
   *" release "*) ;;
-  *) set -- -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify "$@" ;;
+  *)
+    # Compiling modules as a whole, as a release build does, saves time in a build that nobody edits.
+    if [ -n "${WHOLE_MODULES:-}" ]; then
+      set -- -Xswiftc -whole-module-optimization -Xswiftc -num-threads -Xswiftc 2 -Xswiftc -disable-batch-mode "$@"
+    fi
+    # The compiler checks its own output only for code that is optimized.
+    set -- -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify "$@"
+    ;;
 esac
 # Without an index, SwiftPM can't find the tests of other packages. Ours have their own entry point.
 case " $* " in
