@@ -428,6 +428,10 @@ def test_a_proxy_lends_its_address_to_nobody(api):
             assert api.call(name, "k", headers={header: "192.0.2.1"}).error == (401, "login_required")
         assert api.ask("GET", "/metrics", headers={header: "192.0.2.1"}).status == 200
     assert api.call("getKey", "k").body == b"precious"
+    # The user `default` accepts any password, which proves nothing.
+    anyone = {"Authorization": "Basic " + base64.b64encode(b"default:anything").decode()}
+    assert api.call("getKey", "k", headers=anyone).body == b"precious"
+    assert api.call("getKey", "k", headers={**anyone, "Via": "192.0.2.1"}).error == (401, "login_required")
 
 
 def exchange(node, text):
@@ -442,7 +446,7 @@ def last_get(key):
 
 
 def test_a_proxy_that_adds_no_header_lends_its_address_to_nobody(node):
-    # What nginx sends for `proxy_pass` alone, here also after a request that was admitted on the same connection.
+    # What nginx 1.22 sends for `proxy_pass` alone, here also after a request that was admitted on the same connection.
     rest = f"HTTP/1.0\r\nHost: 127.0.0.1:{node.port}\r\nConnection: close\r\n\r\n"
     put = f"PUT /v1/keys/proxied HTTP/1.1\r\nHost: 127.0.0.1:{node.port}\r\nContent-Length: 8\r\n\r\nprecious"
     for start in ("GET /v1/keys/proxied", "DELETE /v1/keys/proxied", "GET /v1/keys"):

@@ -12,8 +12,7 @@ extension HTTPHandler {
     }
     let edition = access.edition
     if let admitted, admitted.edition == edition, admitted.host.elementsEqual(request.host),
-      Self.areEqual(admitted.authorization, request[.authorization]),
-      admitted.authorization != nil || !request.mayBeForwarded
+      Self.areEqual(admitted.authorization, request[.authorization]), !lacksLoginBehindProxy(request)
     {
       return route(request)
     }
@@ -22,8 +21,7 @@ extension HTTPHandler {
       if let (status, reason) = refusalOfHost(request, viewer(login)) {
         return send(KeyAPIError(status == .unauthorized ? "login_required" : "cross_site", reason).response)
       }
-      // A proxy that was set up for the metrics would otherwise publish the keys, because it calls from a trusted address.
-      if request.mayBeForwarded, !viewer(login).isProven {
+      if lacksLoginBehindProxy(request) {
         let reason = "a request for keys needs a login if it comes through a proxy, or in HTTP/1.0"
         return send(KeyAPIError("login_required", reason).response)
       }
@@ -31,6 +29,11 @@ extension HTTPHandler {
       route(request)
       pump()
     }
+  }
+
+  /// A proxy that was set up for the metrics would otherwise publish the keys, because it calls from a trusted address.
+  private func lacksLoginBehindProxy(_ request: HTTPRequest) -> Bool {
+    request.mayBeForwarded && !viewer(login).isProven
   }
 
   /// Compares in constant time, because a proxy may send the requests of several people on one connection.

@@ -80,8 +80,8 @@ package struct HTTPRequest: Sendable {
   /// Whether the client wants only the header.
   package var isHead: Bool { method == .head }
   package var hasBody: Bool { bodyLength != 0 }
-  /// Whether the request shows signs of a proxy. By default, nginx adds no header, but speaks HTTP/1.0, which browsers and
-  /// client libraries don't.
+  /// Whether the request shows signs of a proxy. By default, nginx adds no header. Before 1.29.7, it speaks HTTP/1.0, which
+  /// browsers and client libraries don't.
   package var mayBeForwarded: Bool { isVersion10 || fields.contains { $0.field.isOfProxy } }
 
   /// The path as it was sent, and the part of the target after the question mark.
