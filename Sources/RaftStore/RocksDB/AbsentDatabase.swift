@@ -15,7 +15,7 @@ package final class RocksDatabase {
     at path: String, _ settings: Options, holding folder: (any Sendable)?,
     _ copies: TemporarySnapshotDirectories?
   ) throws(StoreError) {
-    throw Volume.unsupported
+    throw Volume.unsupported(at: path)
   }
 
   package func write(_ changes: WriteBatch, isSynced: Bool) throws(StoreError) {}

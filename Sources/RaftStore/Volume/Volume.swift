@@ -42,9 +42,10 @@ public enum Volume {
     #endif
   }
 
-  /// The error thrown by a build without RocksDB when it needs a database.
-  static let unsupported = StoreError.failed(
-    "this build has no disk-backed store: build it with the package trait RocksDB, or use the memory store")
+  /// Returns the error of a build without RocksDB that needs a database. It advises no other store, which would lack the data.
+  static func unsupported(at path: String) -> StoreError {
+    .failed("the database in \(path) needs the package trait RocksDB: build with that trait")
+  }
 
   /// Throws if a volume has a format for which this build lacks RocksDB.
   static func expectReadable(_ folder: VolumeDirectory) throws(StoreError) {
@@ -66,7 +67,7 @@ public enum Volume {
     _ options: VolumeOptions, keepsState: Bool = false
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     let needsDatabase = keepsState && !options.hasMachineFiles
-    guard isSupported || !needsDatabase else { throw unsupported }
+    guard isSupported || !needsDatabase else { throw unsupported(at: options.path) }
     let folder = try VolumeDirectory(
       at: options.path, needsLinks: needsDatabase,
       newFormat: needsDatabase ? .segments : .files, besides: options.foreignNames)

@@ -57,11 +57,6 @@ extension ReplicaStore {
   private static func replaceDatabase<Machine>(_ options: VolumeOptions, for blank: Applier<Machine>)
     throws(StoreError)
   {
-    guard Volume.isSupported else {
-      throw .failed(
-        "\(options.path) keeps its state in a database, which needs the package trait RocksDB: build with that trait"
-      )
-    }
     var store = try Volume.open(options, keepsState: true)
     if try !store.startsWithoutState() {
       try store.expectState(in: options.path, progress: AppliedPositionRecord.lastEntry)
