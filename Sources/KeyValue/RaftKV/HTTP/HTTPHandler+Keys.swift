@@ -12,28 +12,26 @@ extension HTTPHandler {
     }
     let edition = access.edition
     if let admitted, admitted.edition == edition, admitted.host.elementsEqual(request.host),
-      Self.areEqual(admitted.authorization, request[.authorization]), !lacksLoginBehindProxy(request)
+      Self.areEqual(admitted.authorization, request[.authorization]),
+      admitted.isProven || !request.mayBeForwarded
     {
       return route(request)
     }
     logIn(request) { [self] result in
       if case .failure(let refusal) = result { return send(KeyAPIError(RequestRefusal(refusal)).response) }
-      if let (status, reason) = refusalOfHost(request, viewer(login)) {
+      let viewer = viewer(login)
+      if let (status, reason) = refusalOfHost(request, viewer) {
         return send(KeyAPIError(status == .unauthorized ? "login_required" : "cross_site", reason).response)
       }
-      if lacksLoginBehindProxy(request) {
+      // A proxy that was set up for the metrics would otherwise publish the keys, because it calls from a trusted address.
+      guard viewer.isProven || !request.mayBeForwarded else {
         let reason = "a request for keys needs a login if it comes through a proxy, or in HTTP/1.0"
         return send(KeyAPIError("login_required", reason).response)
       }
-      admitted = (request[.authorization].map { Bytes($0) }, Bytes(request.host), edition)
+      admitted = (request[.authorization].map { Bytes($0) }, Bytes(request.host), edition, viewer.isProven)
       route(request)
       pump()
     }
-  }
-
-  /// A proxy that was set up for the metrics would otherwise publish the keys, because it calls from a trusted address.
-  private func lacksLoginBehindProxy(_ request: HTTPRequest) -> Bool {
-    request.mayBeForwarded && !viewer(login).isProven
   }
 
   /// Compares in constant time, because a proxy may send the requests of several people on one connection.

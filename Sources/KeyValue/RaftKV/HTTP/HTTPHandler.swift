@@ -32,7 +32,7 @@ final class HTTPHandler: JSONHandler, @unchecked Sendable {
   var events: ServerSentEvents?
   /// The fields with which the latest request for keys was admitted as ``login``. Checking a password again would cost more than
   /// the rest of the request.
-  var admitted: (authorization: Bytes?, host: Bytes, edition: Int)?
+  var admitted: (authorization: Bytes?, host: Bytes, edition: Int, isProven: Bool)?
   /// Whether the connection begins with a `HEAD`, until its bytes arrive. The node may turn it away before that.
   private var beginsWithHead: Bool
   private var date: HTTPDate
