@@ -127,7 +127,7 @@ final class MachineFilesTests {
       reason.contains("b/machine-1 were deleted") && reason.contains("raftnode member replace"), "\(reason)")
   }
 
-  @Test("by default, a difference is reported and stops nobody", arguments: [false, true])
+  @Test("by default, an outvoted replica stops serving, and repairs itself", arguments: [false, true])
   func checks(differs: Bool) async throws {
     var (replicas, options) = ([Counter](), ReplicaOptions())
     options.electionMilliseconds = steadyElectionMilliseconds
@@ -135,7 +135,7 @@ final class MachineFilesTests {
     for address in addresses {
       let machine = DurableMachine {
         let counter = try FileCounter(in: $0)
-        if differs, address == addresses[2] {
+        if differs, address == addresses[2], $0.hasSuffix("machine-1") {
           _ = try counter.apply(5, at: ApplyContext(revision: 0, time: 0))
         }
         return counter
@@ -150,9 +150,15 @@ final class MachineFilesTests {
     for replica in replicas {
       let notice = await replica.checkNotices.first { [.difference, .passed].contains($0.kind) }
       #expect(notice?.kind == (differs ? .difference : .passed))
-      #expect(await (replica.status().checks?.difference != nil) == differs)
-      _ = try await replica.propose(1)
     }
+    if differs {
+      let kinds = await replicas[2].checkNotices.prefix { $0.kind != .passed }.reduce(into: []) {
+        $0.append($1.kind)
+      }
+      #expect(kinds.filter { $0 != .difference } == [.outvoted, .repairBegan, .replaced])
+      #expect(await replicas[2].status().checks?.repair?.aside != nil)
+    }
+    for (count, replica) in replicas.enumerated() { #expect(try await replica.propose(1) == count + 2) }
     for replica in replicas { await replica.stop(timeout: .milliseconds(100)) }
   }
 }

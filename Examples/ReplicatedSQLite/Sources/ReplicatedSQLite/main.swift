@@ -14,7 +14,6 @@ func log(_ text: String) { try? FileHandle.standardError.write(contentsOf: Data(
 
 func start(in folder: String, at me: String, among all: [String]) async throws -> SQLiteReplica {
   var options = ReplicaOptions()
-  options.checks = StateCheckOptions()
   options.servesOperators = true
   let machine = DurableMachine { try SQLiteMachine(folder: $0) }
   return try await Replica.start(machine, at: me, peers: all, store: .folder(folder), options: options)

@@ -20,7 +20,7 @@ public struct StateCheckOptions: Hashable, Sendable {
   /// ``FeatureLevel`` from rising. If false, a difference is only reported, and no store needs a ``folder``. Default true.
   public var stopsOutvotedReplica = true
   /// Whether an outvoted replica serves nothing until it has copied the state of the majority by itself. If true, it replaces
-  /// ``stopsOutvotedReplica``. The default checks of a ``CodableStateMachine`` have it; see
+  /// ``stopsOutvotedReplica``. The default checks of a ``CodableStateMachine`` and a ``DurableStateMachine`` have it; see
   /// <doc:CodableMachines#Replicas-that-diverge>. Default false.
   public var repairsOutvotedReplica = false
 

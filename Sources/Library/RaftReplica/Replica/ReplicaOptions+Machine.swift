@@ -22,7 +22,7 @@ extension ReplicaOptions {
       // Counter-example to waiting for an operator: a type calls `set.encode(to:)`, so equal states have different bytes. Its
       // program has worked for a year, and loses a replica with a new version of this library.
       options.checks?.stopsOutvotedReplica = false
-      options.checks?.repairsOutvotedReplica = described != nil && !isSimulated
+      options.checks?.repairsOutvotedReplica = !isSimulated
     }
     if options.checks?.repairsOutvotedReplica == true {
       options.build = MachineBuildFingerprint.of(
