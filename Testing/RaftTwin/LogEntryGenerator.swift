@@ -244,6 +244,14 @@ struct LogEntryGenerator {
     return commands.map { call($0, in: namespace) }
   }
 
+  /// Returns a few commands for the users of ``TeamGenerator``.
+  mutating func teamCalls() -> [KeyValueCall] {
+    let namespace = random.isOne(in: 4) ? Self.namespaces[1] : TeamGenerator.namespace
+    var commands = CommandExamples.commands("set text abcdef")
+    for _ in 0..<2 { commands += [command(), random.element(of: TeamGenerator.wideCommands) ?? []] }
+    return commands.map { call($0, in: namespace) }
+  }
+
   private mutating func command() -> [Bytes] {
     let others = random.isOne(in: 5) ? CommandGenerator.intricate : CommandGenerator.data
     let known = (random.isOne(in: 2) ? focus : others).filter { $0.level <= max(level, 1) }

@@ -71,6 +71,31 @@ struct TwinReplicas {
     return answer
   }
 
+  /// Applies the step of a split, which comes with a configuration.
+  mutating func follow(_ split: Split) throws(FuzzFailure) {
+    KeyValueFastPaths().follow(split, in: &warm.machine)
+    if isAlone { return }
+    try cold.restart(after: context)
+    KeyValueFastPaths().follow(split, in: &cold.machine)
+    snapshot = warm.machine.snapshotBytes()
+    try compareStates()
+  }
+
+  var users: UserTable {
+    if case .users(let users) = warm.machine.read(.users) { users } else { UserTable() }
+  }
+
+  /// The changes of the latest entry; nil if the history has forgotten them, as it may those of a large entry.
+  var latestEvents: [KeyEvent]? { events(in: warm) }
+
+  private func events(in replica: TwinReplica) -> [KeyEvent]? {
+    if case .changed(let events, _) = replica.machine.read(.changed(from: context.revision)) {
+      events
+    } else {
+      nil
+    }
+  }
+
   /// Flushes the warm replica.
   mutating func flush() throws(FuzzFailure) { try warm.flush() }
 
@@ -107,11 +132,7 @@ struct TwinReplicas {
   }
 
   private func compareEvents() throws(FuzzFailure) {
-    let query = KeyValueQuery.changed(from: context.revision)
-    // A history may forget the changes of a large entry.
-    guard case .changed(let one?, _) = warm.machine.read(query),
-      case .changed(let other?, _) = cold.machine.read(query)
-    else { return }
+    guard let one = latestEvents, let other = events(in: cold) else { return }
     try Self.expectEqual("events", one, other)
   }
 

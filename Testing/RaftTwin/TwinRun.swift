@@ -49,6 +49,7 @@ package struct TwinRun {
         step += 1
         try takeStep()
       }
+      if maker.level == FeatureLevel.highest { try playTeam() }
     } catch {
       throw FuzzFailure(reason: "\(error.reason)\n\(current.text)")
     }
@@ -70,6 +71,35 @@ package struct TwinRun {
     case 0...1: _ = try read(maker.query())
     case 2...3: try request(JSONRequestGenerator.request(&maker.random))
     default: try apply(maker.entry(for: twins.warm.machine))
+    }
+  }
+
+  /// Gives the main namespace to a team, and then splits that team off. This comes last, because it closes the namespace.
+  private mutating func playTeam() throws(FuzzFailure) {
+    // The run may have had an admin before, which limits anonymous entries.
+    for command in maker.clearing() + [TeamGenerator.founding(&maker.random)] {
+      try apply(.by(.keyHolder, command))
+    }
+    for _ in 0..<4 {
+      try apply(TeamGenerator.selfService(among: twins.users, &maker.random))
+      try callAsEverybody()
+    }
+    for split in TeamGenerator.split(&maker.random) {
+      describe("the split is \(split.phase)")
+      try twins.follow(split)
+      try callAsEverybody()
+      for _ in 0..<2 { try apply(.tick) }
+      try TeamRules(users: twins.users).checkOwner(
+        after: split.phase, twins.warm.machine.keyspace.figures.claims)
+    }
+  }
+
+  private mutating func callAsEverybody() throws(FuzzFailure) {
+    let (calls, rules) = (maker.teamCalls(), TeamRules(users: twins.users))
+    for login in TeamGenerator.logins {
+      guard case .replies(let replies) = try apply(.by(login, .run(calls))) else { continue }
+      for (call, reply) in zip(calls, replies) { try rules.check(call, by: login, reply: reply) }
+      try rules.check(twins.latestEvents ?? [])
     }
   }
 
