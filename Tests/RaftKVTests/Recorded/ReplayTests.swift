@@ -33,12 +33,16 @@ struct ReplayTests {
     if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
   }
 
-  @Test("entries of level 9 give the same replies, charges and state", arguments: Recording.all(of: "0.7.0"))
+  @Test(
+    "entries of level 9 give the same replies, charges and state", .long,
+    arguments: Recording.all(of: "0.7.0"))
   func level9(_ recording: Recording) throws {
     if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
   }
 
-  @Test("entries of level 10 give the same replies, charges and state", arguments: Recording.all(of: "0.8.0"))
+  @Test(
+    "entries of level 10 give the same replies, charges and state", .long,
+    arguments: Recording.all(of: "0.8.0"))
   func level10(_ recording: Recording) throws {
     if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
   }
