@@ -134,7 +134,7 @@ struct SelfRepairTests {
     #expect(try cluster.status(leader).difference != nil && asides(in: cluster) == [104])
   }
 
-  @Test("only a real replica does so by default, if it has a place for a durable state")
+  @Test("only a real replica of a Codable machine does so by default, if it has a place for a durable state")
   func defaults() throws {
     let machine = CodableMachine(Ledger())
     let options = try ReplicaOptions().completed(for: machine)

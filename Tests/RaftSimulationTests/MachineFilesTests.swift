@@ -127,7 +127,7 @@ final class MachineFilesTests {
       reason.contains("b/machine-1 were deleted") && reason.contains("raftnode member replace"), "\(reason)")
   }
 
-  @Test("by default, an outvoted replica stops serving, and repairs itself", arguments: [false, true])
+  @Test("by default, an outvoted replica serves nothing until it is repaired", arguments: [false, true])
   func checks(differs: Bool) async throws {
     var (replicas, options) = ([Counter](), ReplicaOptions())
     options.electionMilliseconds = steadyElectionMilliseconds
@@ -152,11 +152,12 @@ final class MachineFilesTests {
       #expect(notice?.kind == (differs ? .difference : .passed))
     }
     if differs {
-      let kinds = await replicas[2].checkNotices.prefix { $0.kind != .passed }.reduce(into: []) {
-        $0.append($1.kind)
-      }
-      #expect(kinds.filter { $0 != .difference } == [.outvoted, .repairBegan, .replaced])
-      #expect(await replicas[2].status().checks?.repair?.aside != nil)
+      let notices = replicas[2].checkNotices
+      _ = try #require(await notices.first { $0.kind == .outvoted })
+      let error = await #expect(throws: ReplicaError.self) { try await replicas[2].propose(1) }
+      #expect(error?.reason == .notReady)
+      try await replicas[2].repairState(from: replicas[0].status().id)
+      _ = await notices.first { $0.kind == .reinstated }
     }
     for (count, replica) in replicas.enumerated() { #expect(try await replica.propose(1) == count + 2) }
     for replica in replicas { await replica.stop(timeout: .milliseconds(100)) }

@@ -20,12 +20,17 @@ public struct StateCheckOptions: Hashable, Sendable {
   /// ``FeatureLevel`` from rising. If false, a difference is only reported, and no store needs a ``folder``. Default true.
   public var stopsOutvotedReplica = true
   /// Whether an outvoted replica serves nothing until it has copied the state of the majority by itself. If true, it replaces
-  /// ``stopsOutvotedReplica``. The default checks of a ``CodableStateMachine`` and a ``DurableStateMachine`` have it; see
+  /// ``stopsOutvotedReplica``. The default checks of a ``CodableStateMachine`` have it; see
   /// <doc:CodableMachines#Replicas-that-diverge>. Default false.
   public var repairsOutvotedReplica = false
 
+  /// Whether the replica has these checks without asking. Its machine may then write another format in each version.
+  var isImplied = false
+
+  /// Whether an outvoted replica serves nothing until an operator repairs it.
+  var awaitsOperator: Bool { stopsOutvotedReplica && !repairsOutvotedReplica }
   /// Whether every difference counts as damage.
-  var isEnforced: Bool { stopsOutvotedReplica && !repairsOutvotedReplica }
+  var isEnforced: Bool { awaitsOperator && !isImplied }
 
   /// Creates the default options.
   public init() {}

@@ -19,10 +19,12 @@ extension ReplicaOptions {
     let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine
     if checks == nil, isChecked {
       options.checks = StateCheckOptions()
+      options.checks?.isImplied = true
       // Counter-example to waiting for an operator: a type calls `set.encode(to:)`, so equal states have different bytes. Its
       // program has worked for a year, and loses a replica with a new version of this library.
-      options.checks?.stopsOutvotedReplica = false
-      options.checks?.repairsOutvotedReplica = !isSimulated
+      options.checks?.repairsOutvotedReplica = described != nil && !isSimulated
+      // A machine with files does wait, because an unasked copy of its data could fill the disks of the sound members.
+      options.checks?.stopsOutvotedReplica = described == nil && !isSimulated
     }
     if options.checks?.repairsOutvotedReplica == true {
       options.build = MachineBuildFingerprint.of(

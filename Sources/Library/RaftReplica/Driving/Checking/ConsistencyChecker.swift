@@ -17,8 +17,10 @@ struct ConsistencyChecker: Sendable {
   private let version: String
   /// The time between two checks; nil if checks are off.
   let intervalMilliseconds: UInt64?
-  /// Whether a difference has consequences, besides being reported.
+  /// Whether the checks compare all versions of the machine, and a difference holds the level back.
   let isEnforced: Bool
+  /// Whether this node, once outvoted, serves nothing until an operator repairs it.
+  private let awaitsOperator: Bool
   /// The state of automatic repairs; nil if they are off.
   var selfRepair: SelfRepair?
   private(set) var record = StoredConsistencyCheckState()
@@ -37,6 +39,7 @@ struct ConsistencyChecker: Sendable {
   init(id: NodeID, options: ReplicaOptions) {
     intervalMilliseconds = options.checks?.intervalMilliseconds
     isEnforced = options.checks?.isEnforced ?? false
+    awaitsOperator = options.checks?.awaitsOperator ?? false
     let machine =
       isEnforced || options.machineVersion == 1 ? "" : "\(Self.machineMark)\(options.machineVersion)"
     let build = options.build.map { Self.buildMark + String($0, radix: 16) } ?? ""
@@ -51,7 +54,7 @@ struct ConsistencyChecker: Sendable {
     return parts.count == 2 ? String(parts[0] + parts[1].drop { $0 != "/" }) : version
   }
 
-  /// Returns whether checks that only report should wait, because the members run different versions of the machine.
+  /// Returns whether checks that aren't enforced should wait, because the members run different versions of the machine.
   ///
   /// Counter-example to checking then: the new version writes another format, and each upgrade reports different data.
   func awaitsUpgrade(in node: ConsistencyCheckInputs) -> Bool {
@@ -67,7 +70,7 @@ struct ConsistencyChecker: Sendable {
   }
 
   var isOn: Bool { intervalMilliseconds != nil }
-  var isOutvoted: Bool { selfRepair?.isWithdrawn ?? (record.isOutvoted && isEnforced) }
+  var isOutvoted: Bool { selfRepair?.isWithdrawn ?? (record.isOutvoted && awaitsOperator) }
   /// The time for which a leader waits before it repeats an outdated check, and for members that haven't
   /// reached a request, in milliseconds. Members that start or join one after another then share one check.
   var settleMilliseconds: UInt64 { min(30_000, intervalMilliseconds ?? 0) }
@@ -202,7 +205,7 @@ struct ConsistencyChecker: Sendable {
       actions.append(.notify(.difference, "the states of the members differ at entry \(round.entry.index)"))
     }
     actions += selfRepair?.judge(record.ledger) ?? []
-    guard isEnforced, record.isOutvoted != before.isOutvoted else { return actions }
+    guard awaitsOperator, record.isOutvoted != before.isOutvoted else { return actions }
     let text =
       isOutvoted
       ? "the state of this node differs from the majority's: it serves no clients until it is repaired"
