@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKV
 import RaftServer
+import RaftTestSupport
 import Testing
 
 /// If one of these tests fails, a committed entry has changed its meaning. Keep the old behavior for old entries,
