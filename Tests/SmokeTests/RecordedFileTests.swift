@@ -1,5 +1,4 @@
 import Foundation
-import RaftTestSupport
 import Testing
 
 extension EndToEnd {
