@@ -1,6 +1,7 @@
 """The checks that must catch the bugs. A failure counts only if the same run passes without the bug."""
 
 import functools
+import math
 import os
 import re
 import shutil
@@ -8,6 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from abc import ABC, abstractmethod
 from pathlib import Path
 
@@ -20,7 +22,6 @@ CAUGHT, EXCUSED, SURVIVED = "caught", "not simulated", "NOT CAUGHT"
 Verdict = tuple[str, str]
 
 SEEDS = 200
-BUILD_SECONDS = 900
 TEST_SECONDS = 120
 SIMULATION_SECONDS = 900
 SEED_SECONDS = 300
@@ -49,9 +50,14 @@ let package = Package(
 
 
 def run(
-    *words: object, seconds: int | None, folder: Path = ROOT, with_errors: bool = False, **variables: str
+    *words: object,
+    seconds: int | None,
+    folder: Path = ROOT,
+    with_errors: bool = False,
+    until: bytes | None = None,
+    **variables: str,
 ) -> tuple[int | None, str]:
-    """Returns the exit status of a command, or None if it timed out, and its output."""
+    """Returns the exit status of a command and its output. The status is None if it timed out, or has printed `until`."""
     # Not a pipe: a compiler in another process group could keep it open after the timeout.
     with tempfile.TemporaryFile("w+", errors="replace") as output:
         process = subprocess.Popen(
@@ -62,10 +68,13 @@ def run(
             stderr=subprocess.STDOUT if with_errors else subprocess.DEVNULL,
             start_new_session=True,
         )
+        deadline = time.monotonic() + (seconds or math.inf)
         try:
-            status = process.wait(seconds)
-        except subprocess.TimeoutExpired:
-            status = None
+            while (status := process.poll()) is None and time.monotonic() < deadline:
+                # A plain read would move the position at which the command writes.
+                if until and until in os.pread(output.fileno(), 1 << 20, 0):
+                    break
+                time.sleep(0.05)
         finally:
             if process.returncode is None:
                 os.killpg(process.pid, signal.SIGKILL)
@@ -78,14 +87,19 @@ def failed_test(copy: Path, *options: str, folder: Path = ROOT, **variables: str
     """Runs the tests that are built in a copy. Returns the first sign of a failure, or None if they pass."""
     command = [next((copy / ".build/debug").glob("*.xctest")), "--testing-library", "swift-testing", *options]
     status, text = run(
-        *command, seconds=TEST_SECONDS, folder=folder, with_errors=True, RAFTNODE_TEST_LONG="1", **variables
+        *command,
+        seconds=TEST_SECONDS,
+        folder=folder,
+        with_errors=True,
+        until=b" recorded an issue",
+        RAFTNODE_TEST_LONG="1",
+        **variables,
     )
-    if status is None:
-        return "the tests do not end"
     if status == 0:
         return None
-    sign = re.search(r"Test .*?(?= recorded an issue)|Fatal error.*", text)
-    return sign[0][:100] if sign else f"status {status}"
+    if sign := re.search(r"Test .*?(?= recorded an issue)|Fatal error.*", text):
+        return sign[0][:100]
+    return "the tests do not end" if status is None else f"status {status}"
 
 
 def build_copy(name: str, bugs: list[Bug], *options: str) -> Path:
@@ -116,7 +130,7 @@ class Check(ABC):
 
 
 class CoreTests(Check):
-    """RaftCore's tests, built again for each bug in a package of their own."""
+    """RaftCore's tests, in a package of their own."""
 
     copy = ROOT / ".build/mutants"
 
@@ -130,26 +144,15 @@ class CoreTests(Check):
         ):
             shutil.rmtree(self.copy / target, ignore_errors=True)
             shutil.copytree(ROOT / source, self.copy / target)
-        (self.copy / "Package.swift").write_text(CORE_PACKAGE)
-        result, details = self.build_and_test()
-        insist_on_pass(details if result != SURVIVED else None)
-
-    def build_and_test(self) -> Verdict:
-        status, text = run("swift", "build", "--build-tests", seconds=BUILD_SECONDS, folder=self.copy, with_errors=True)
-        if status != 0:
-            return "DOES NOT BUILD", next((line for line in text.splitlines() if "error:" in line), "too slow")
-        failure = failed_test(self.copy, folder=self.copy)
-        return (CAUGHT, failure) if failure else (SURVIVED, "-")
+        files = {"Package.swift": CORE_PACKAGE, "Sources/RaftCore/PlantedBug.swift": f"import Foundation\n\n{SWITCH}"}
+        for path, text in (planted_files(bugs) | files).items():
+            (self.copy / path).write_text(text)
+        subprocess.run(["swift", "build", "--build-tests"], cwd=self.copy, stdout=sys.stderr, check=True)
+        insist_on_pass(failed_test(self.copy, folder=self.copy))
 
     def verdict(self, bug: Bug) -> Verdict:
-        path = self.copy / bug.path
-        original = path.read_text()
-        if (count := original.count(f"{bug.old}\n")) != 1:
-            return "NOT APPLICABLE", f"the line occurs {count} times in {bug.path}"
-        path.write_text(original.replace(f"{bug.old}\n", f"{bug.new}\n"))
-        verdict = self.build_and_test()
-        path.write_text(original)
-        return verdict
+        failure = failed_test(self.copy, folder=self.copy, PLANTED_BUG=str(bug.number))
+        return (CAUGHT, failure) if failure else (SURVIVED, "-")
 
 
 @functools.cache
