@@ -57,7 +57,7 @@ def run(
     until: bytes | None = None,
     **variables: str,
 ) -> tuple[int | None, str]:
-    """Returns the exit status of a command and its output. The status is None if it timed out, or has printed `until`."""
+    """Returns the exit status of a command and its output. The status is None after a timeout, or after `until`."""
     # Not a pipe: a compiler in another process group could keep it open after the timeout.
     with tempfile.TemporaryFile("w+", errors="replace") as output:
         process = subprocess.Popen(

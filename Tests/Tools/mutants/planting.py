@@ -47,8 +47,8 @@ def plant(text, bugs):
         branches[start, end] += f" if plantedBug == {bug.number} {{{body}\n}} else"
     for (start, end), branch in sorted(branches.items(), reverse=True):
         text = f"{text[:start]}{branch} {{{text[start:end]}\n}}{text[end:]}"
-    # RaftSystem doesn't depend on RaftCore, and gets a switch of its own.
-    return f"import RaftCore\n{text}" if bugs and "/RaftSystem/" not in bugs[0].path else text
+    # The switch is in RaftCore. RaftSystem doesn't depend on that, and gets one of its own.
+    return f"import RaftCore\n{text}" if bugs and not re.search("/Raft(Core|System)/", bugs[0].path) else text
 
 
 def planted_files(bugs: list[Bug]) -> dict[str, str]:
