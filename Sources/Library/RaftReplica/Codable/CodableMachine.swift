@@ -50,8 +50,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     @inline(__always)
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
       var attempt: SharedDecodingState?
-      // The limit keeps a peer from overflowing the stack.
-      value = try CodableValueCodec.read(State.Command.self, from: &reader, depth: 100, in: &attempt)
+      value = try CodableValueCodec.read(
+        State.Command.self, from: &reader, depth: CodableValueCodec.callDepthMax, in: &attempt)
       if let attempt { emptied = attempt.emptiedNames }
     }
   }
@@ -130,6 +130,9 @@ extension TypedStateMachine {
 
 /// The bytes of `Codable` values in logs and snapshots.
 enum CodableValueCodec {
+  /// The most levels of lists and fields in a call or its reply. It keeps the other end from overflowing the stack.
+  static var callDepthMax: Int { 100 }
+
   /// Writes a value. If it can't be encoded, writes bytes that can't be read, so a command never enters the log.
   static func write(_ value: some Encodable, into writer: inout ByteWriter) {
     do { try CodableByteEncoder.write(value, into: &writer) } catch {

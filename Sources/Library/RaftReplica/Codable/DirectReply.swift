@@ -5,7 +5,10 @@ extension CodableCommandResult {
   @usableFromInline
   static func reply(in bytes: Bytes) throws -> Command.Reply {
     if let reply = readDirectly(bytes) { return reply }
-    guard let outcome = try? CodableMachine<Command.State>.Outcome(decoding: bytes) else {
+    // An outcome has no limit of its own, because stored ones must stay readable. Two of its levels are wrappers.
+    guard (try? CodedBytes(bytes, depth: CodableValueCodec.callDepthMax + 2)) != nil,
+      let outcome = try? CodableMachine<Command.State>.Outcome(decoding: bytes)
+    else {
       throw ReplicaError.unknown(.unreadable)
     }
     return try outcome.value.reply(to: Command.self)
@@ -23,7 +26,8 @@ extension CodableCommandResult {
       var reader = ByteReader(bytes, in: prefix.count..<bytes.count)
       var attempt: SharedDecodingState?
       return _identityCast(
-        try CodableValueCodec.read(type, from: &reader, in: &attempt), to: Command.Reply.self)
+        try CodableValueCodec.read(type, from: &reader, depth: CodableValueCodec.callDepthMax, in: &attempt),
+        to: Command.Reply.self)
     }
     if Command.Reply.self == Int.self { return try? read(as: Int.self) }
     guard let type = Command.Reply.self as? any Decodable.Type else { return nil }

@@ -49,9 +49,10 @@ extension TypedQuery {
   static func result(decoding bytes: Bytes) throws(MalformedBytes) -> Result<Reply, Failure> {
     var reader = ByteReader(bytes)
     var attempt: SharedDecodingState?
+    let depth = CodableValueCodec.callDepthMax
     return try reader.readBool()
-      ? .success(try CodableValueCodec.read(Reply.self, from: &reader, in: &attempt))
-      : .failure(try CodableValueCodec.read(Failure.self, from: &reader, in: &attempt))
+      ? .success(try CodableValueCodec.read(Reply.self, from: &reader, depth: depth, in: &attempt))
+      : .failure(try CodableValueCodec.read(Failure.self, from: &reader, depth: depth, in: &attempt))
   }
 
   /// Throws unless the name leads back to this type.
@@ -120,6 +121,7 @@ struct AnyTypedQuery<State: TypedStateMachine>: Codable, ByteCodable, CompositeC
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     var attempt: SharedDecodingState?
     // The limit keeps a client from overflowing the stack.
-    self = try CodableValueCodec.read(Self.self, from: &reader, depth: 100, in: &attempt)
+    self = try CodableValueCodec.read(
+      Self.self, from: &reader, depth: CodableValueCodec.callDepthMax, in: &attempt)
   }
 }
