@@ -150,6 +150,7 @@ final class MachineFilesTests {
     for replica in replicas {
       let notice = await replica.checkNotices.first { [.difference, .passed].contains($0.kind) }
       #expect(notice?.kind == (differs ? .difference : .passed))
+      #expect(await (replica.status().checks?.difference != nil) == differs)
     }
     if differs {
       let notices = replicas[2].checkNotices
