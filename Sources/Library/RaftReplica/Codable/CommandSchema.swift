@@ -37,7 +37,9 @@ package struct CommandSchema: Equatable, Sendable {
   {
     let bytes = command.encoded()
     var reader = ByteReader(bytes)
-    guard let value = try? CodableValueTree(from: &reader, depth: 100) else { return nil }
+    guard let value = try? CodableValueTree(from: &reader, depth: CodableValueCodec.callDepthMax) else {
+      return nil
+    }
     func copy(dropping isDropped: (String, _ isCase: Bool) -> Bool) -> CodableValueTree {
       self.copy(value, at: [], (.natural(0), .natural(0)), of: other) {
         isDropped($0.joined(separator: "."), $1)
