@@ -9,8 +9,9 @@ shift 2
 folder=.build-fuzz
 swift build --configuration release --sanitize=address --scratch-path "$folder" --product raftfuzz
 program=$(swift build --configuration release --sanitize=address --scratch-path "$folder" --show-bin-path)/raftfuzz
-# Swift keeps caches until the program exits, which aren't leaks.
-export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64
+# Swift keeps caches until the program exits, which aren't leaks. Recording a stack for each allocation takes a fifth
+# of the time, and only adds to a report: the command that repeats a failed block records them.
+export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=0
 for parser in "$@"; do
   inputs=$count
   # A handshake takes a hundred times as long as a request.
