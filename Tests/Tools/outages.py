@@ -13,7 +13,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
@@ -37,6 +37,8 @@ class Result:
     exits: int
     # The jobs that neither have run, nor are stored for another delivery.
     lost: int
+    # The last line of the worker's output before its last exit.
+    last_words: str = field(default="", compare=False)
 
     def __str__(self) -> str:
         return f"{self.exits} exits and {self.lost} lost jobs"
@@ -50,7 +52,7 @@ class Worker:
         self.folder.mkdir()
         (self.folder / "slow").touch()
         (self.folder / "done").touch()
-        self.exits = 0
+        self.exits, self.last_words = 0, ""
         url = f"redis://127.0.0.1:{port}/{database}"
         self.environment = {**os.environ, "REDIS_URL": url, "JOB_SECONDS": str(JOB_SECONDS[name])}
         python: list[str | Path] = [sys.executable, PROGRAMS / "queues.py", name]
@@ -78,6 +80,7 @@ class Worker:
         if self.process.poll() is not None:
             self.end()
             self.exits += 1
+            self.last_words = (self.folder / "log").read_text(errors="replace").strip().rpartition("\n")[2]
             self.process = self.start()
 
     @property
@@ -89,7 +92,7 @@ class Worker:
             client.insist("SELECT", self.database)
             # Celery delivers these again after its visibility timeout, which is an hour.
             stored = int(client.insist("HLEN", "unacked").text)
-        return Result(self.exits, max(JOB_COUNT - self.done - stored, 0))
+        return Result(self.exits, max(JOB_COUNT - self.done - stored, 0), self.last_words)
 
 
 def trial(port: int, disturb: Callable[[Wait], None], is_idle: bool) -> dict[str, Result]:
@@ -185,5 +188,6 @@ def run(name: str, raftnode: str, store: str) -> str:
     on_cluster, on_control = TRIALS[name]
     control, found = on_control(), on_cluster(raftnode, store)
     table = "".join(f"\n  {each:8} {found[each]}; on Redis {control[each]}" for each in found)
-    assert all(control[each].exits or result == Result(0, 0) for each, result in found.items()), table
+    worse = {each: result for each, result in found.items() if not control[each].exits and result != Result(0, 0)}
+    assert not worse, table + "".join(f"\n  {each}: {result.last_words}" for each, result in worse.items() if result.exits)
     return table
