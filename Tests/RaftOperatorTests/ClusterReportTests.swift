@@ -286,6 +286,13 @@ struct ClusterReportTests {
         .init(address: Self.address(3), result: .failure(.unreadable(Self.address(3))))
       ])
     #expect(program.foundProblems.map(\.code) == ["no_node"])
+    let refusal = NodeErrorReply(code: "login_required", message: "not trusted", outcome: "not_executed")
+    let distrustful = ClusterReport(
+      asked: views[0],
+      findings: views.map { .init(address: $0.address, result: .success($0)) } + [
+        .init(address: Self.address(3), result: .failure(.refused(refusal)))
+      ])
+    #expect(distrustful.foundProblems.map(\.advice).contains { $0.contains("the same --trust") })
   }
 
   @Test("a node outside of any cluster: which nodes it waits for, or why it may not join")

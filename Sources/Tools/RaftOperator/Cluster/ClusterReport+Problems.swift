@@ -296,6 +296,9 @@ extension ClusterReport {
       if case .refused(let failure) = error, failure.code == "too_many_connections" {
         problem.what = "\(address) has reached its limit of clients, and accepts no more."
         problem.advice = "Close client connections, or restart it with a larger --max-clients."
+      } else if error.needsLogin {
+        problem.what = "\(address) refuses this shell: \(error)."
+        problem.advice = "Log in, or restart that node with the same --trust as the others."
       }
       return problem
     }
