@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
+from harness.celery_jobs import stored_jobs
 from harness.clients import RedisClient
 from harness.cluster import Cluster, eventually
 from harness.redis_server import RedisServer
@@ -90,9 +91,8 @@ class Worker:
     def result(self) -> Result:
         with RedisClient(self.port) as client:
             client.insist("SELECT", self.database)
-            # Celery delivers these again after its visibility timeout, which is an hour.
-            stored = int(client.insist("HLEN", "unacked").text)
-        return Result(self.exits, max(JOB_COUNT - self.done - stored, 0), self.last_words)
+            kept = stored_jobs(client) | set((self.folder / "done").read_text().split())
+        return Result(self.exits, JOB_COUNT - len(kept), self.last_words)
 
 
 def trial(port: int, disturb: Callable[[Wait], None], is_idle: bool) -> dict[str, Result]:

@@ -14,6 +14,7 @@ from threading import Event, Thread
 from typing import Any
 
 import redis
+from harness.celery_jobs import stored_jobs
 from harness.cluster import Node, eventually
 from harness.sites import TwoSites
 from redis.backoff import NoBackoff
@@ -127,7 +128,7 @@ class JobQueue:
 
             def kept() -> int:
                 self.expect_running()
-                return len(set(self.runs)) + int(client.insist("HLEN", "unacked").text)
+                return len(stored_jobs(client) | set(self.runs))
 
             # A backlog may take any time, but no single job does.
             while (former := kept()) < count:
