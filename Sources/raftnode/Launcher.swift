@@ -103,7 +103,8 @@ struct Launcher {
       }
       defer { withExtendedLifetime(looks) { seeding.cancel() } }
       let status = await ReplicaService(
-        replica, leavesOnStop: settings.leavesOnStop, security: security, logger
+        replica, leavesOnStop: settings.leavesOnStop, security: security, logger,
+        drain: { await port.drainPops(on: replica.loop) }
       ).run(at: place, until: signals)
       return (status, environment)
     } catch {

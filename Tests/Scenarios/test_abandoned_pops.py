@@ -99,3 +99,19 @@ def test_a_script_that_ends_its_input_gets_its_job(raftnode: Path) -> None:
         script.send([["RPUSH", "jobs", "a"], ["BLPOP", "jobs", 0]])
         script.socket.shutdown(socket.SHUT_WR)
         assert script.read().text == b"1" and script.read().items[1].text == b"a"
+
+
+def test_a_stopping_node_leaves_a_worker_a_second_to_record_its_job(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store="memory") as cluster:
+        node = cluster.nodes[0]
+        with node.redis() as popper, node.redis() as recorder:
+            recorder.insist("RPUSH", "jobs", *JOBS)
+            start = time.monotonic()
+            popper.insist("BRPOP", "jobs", 0)
+            node.process.terminate()
+            with pytest.raises(OSError):
+                while time.monotonic() < start + 60:
+                    recorder.call("HSET", "taken", "job", 1)
+            # The node counts whole milliseconds.
+            assert time.monotonic() - start > 0.99
+        assert node.await_end() == 0

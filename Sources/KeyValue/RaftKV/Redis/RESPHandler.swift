@@ -382,6 +382,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     switch operation {
     case .write(let calls):
       if client.group.work.mayWait {
+        guard !clients.popDrain.hasBegun else { return clients.popDrain.hold(self) }
         clients.waiting.askingCount += 1
         clients.follow(replica)
         (isAsking, reclaimer) = (true, ReturnedElements.reclaimer(for: self))

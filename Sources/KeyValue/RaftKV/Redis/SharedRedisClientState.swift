@@ -37,6 +37,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   private var isWatchingLeader = false
   private var isPollingMaster = false
   let siteSwitch = SiteSwitchDisconnector()
+  let popDrain = PopDrain()
   private var deliveries: PubSubDeliveryHistory?
   /// The edition of the users that ``servers`` and the connections were last compared with.
   private var usersEdition = 0

@@ -8,8 +8,6 @@ import RaftTransport
 final class SiteSwitchDisconnector: @unchecked Sendable {
   /// The time in which a connection that may be a Cluster client's closes only at its next command, in milliseconds.
   private static var clusterClientMilliseconds: UInt64 { 5_000 }
-  /// The time in which a client may record an element that it has popped, in milliseconds.
-  private static var recordMilliseconds: UInt64 { 1_000 }
 
   /// Whether the retired connections still run all but blocking commands. Counter-example to closing them at once: Celery's pop ends
   /// with the switch, and it can't record the job on its other connection. It then forgets the job.
@@ -37,14 +35,9 @@ final class SiteSwitchDisconnector: @unchecked Sendable {
 
   private func disconnect(_ clients: SharedRedisClientState, in mode: AdvertisedRedisMode, on loop: EventLoop)
   {
-    isDraining = clients.all.contains { handler in
-      let client = handler.client
-      let hasPopped = !client.isWaiting && loop.milliseconds < client.answerTime + Self.recordMilliseconds
-      return handler.isRetired && !handler.isOver && client.group.work.mayWait
-        && (client.isUnderway || hasPopped)
-    }
+    isDraining = clients.all.contains { $0.isRetired && $0.isTakingElement }
     guard !isDraining else {
-      loop.schedule(after: Self.recordMilliseconds / 10) { [self, weak clients] in
+      loop.schedule(after: PopDrain.recordMilliseconds / 10) { [self, weak clients] in
         if let clients { disconnect(clients, in: mode, on: loop) }
       }
       return
