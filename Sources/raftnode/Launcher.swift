@@ -103,8 +103,7 @@ struct Launcher {
       }
       defer { withExtendedLifetime(looks) { seeding.cancel() } }
       let status = await ReplicaService(
-        replica, leavesOnStop: settings.leavesOnStop, security: security, logger,
-        drain: { await port.drainPops(on: replica.loop) }
+        replica, leavesOnStop: settings.leavesOnStop, security: security, logger
       ).run(at: place, until: signals)
       return (status, environment)
     } catch {

@@ -189,5 +189,6 @@ def run(name: str, raftnode: str, store: str) -> str:
     control, found = on_control(), on_cluster(raftnode, store)
     table = "".join(f"\n  {each:8} {found[each]}; on Redis {control[each]}" for each in found)
     worse = {each: result for each, result in found.items() if not control[each].exits and result != Result(0, 0)}
-    assert not worse, table + "".join(f"\n  {each}: {result.last_words}" for each, result in worse.items() if result.exits)
+    causes = "".join(f"\n  {each}: {result.last_words}" for each, result in worse.items() if result.exits)
+    assert not worse, table + causes
     return table

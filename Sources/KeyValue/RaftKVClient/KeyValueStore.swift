@@ -132,7 +132,8 @@ public struct KeyValueStore: Sendable {
   public func ready() async throws(KeyValueError) { _ = try await perform(.probe(on: .read), until: .never) }
 
   /// Ends all calls and watches with ``KeyValueError/Code/closed``, and stops an embedded node after it has
-  /// transferred leadership. This applies to all namespaces and copies of the store.
+  /// transferred leadership. This applies to all namespaces and copies of the store. After a recent blocking pop, the node
+  /// first serves its other clients for up to two seconds.
   public func close() async {
     await client.close()
     await client.backend.stop()

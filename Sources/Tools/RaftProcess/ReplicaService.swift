@@ -11,18 +11,15 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
   private let leavesOnStop: Bool
   private let security: CertificateFileWatcher?
   private let logger: Logger
-  private let drain: @Sendable () async -> Void
 
   /// - Parameters:
   ///   - leavesOnStop: Whether the replica leaves its cluster when it is stopped.
   ///   - security: Reloads the certificates of the replica; nil if it has none.
-  ///   - drain: Lets clients finish their work before the replica stops.
   package init(
-    _ replica: Replica<Machine>, leavesOnStop: Bool, security: CertificateFileWatcher?, _ logger: Logger,
-    drain: @escaping @Sendable () async -> Void
+    _ replica: Replica<Machine>, leavesOnStop: Bool, security: CertificateFileWatcher?, _ logger: Logger
   ) {
     (self.replica, self.leavesOnStop) = (replica, leavesOnStop)
-    (self.security, self.logger, self.drain) = (security, logger, drain)
+    (self.security, self.logger) = (security, logger)
   }
 
   /// Follows the replica, and returns when it has stopped.
@@ -65,7 +62,6 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
       replica.whenSafeToStop {
         extending.cancel()
         Task {
-          await drain()
           if leavesOnStop { await replica.leave() } else { await replica.stop() }
         }
       }

@@ -17,6 +17,21 @@ struct StopWithWorkersTests {
     }
   }
 
+  @Test("it can also after its connection has gone, and if the program stops the store's replica")
+  func outlastsConnection() async throws {
+    try await TestCluster<KeyValueStore>.run(nodes: 1) { cluster in
+      let (popper, recorder) = try await (cluster.connect(), cluster.connect())
+      try await recorder.command(["RPUSH", "jobs", "a"])
+      try await popper.command(["BRPOP", "jobs", "0"])
+      await popper.close()
+      let replica = try #require(cluster[0].replica)
+      async let stopped: Void = replica.stop()
+      try await cluster.advance(by: .milliseconds(500))
+      #expect(try await recorder.command(["HSET", "taken", "a", "1"]) == .integer(1))
+      await stopped
+    }
+  }
+
   @Test("no further job is popped meanwhile, and the stop still ends after a second")
   func holds() async throws {
     try await TestCluster<KeyValueStore>.run(nodes: 1) { cluster in

@@ -136,4 +136,14 @@ struct PipelineRetryTests {
     #expect(client.connection.isFinished == (library == "ioredis"))
     #expect(replies.contains("-TRYAGAIN") == (library == "redis-py"))
   }
+
+  @Test("before a stop, a write runs without the blocking pop that follows it")
+  func beforeStop() {
+    var (client, isFirst) = (Client(), true)
+    client.connection.pipeline.splitsAtWaits = true
+    let replies = client.send(
+      "HSET taken a 1\nBRPOP jobs 0\n",
+      failure: { exchange(&isFirst, with: false) ? nil : .notExecuted(.stopping) })
+    #expect(replies == ["+OK", "-TRYAGAIN"] && client.writeCount == 1)
+  }
 }

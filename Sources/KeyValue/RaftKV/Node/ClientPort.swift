@@ -93,13 +93,6 @@ package final class ClientPort: @unchecked Sendable {
     }
   }
 
-  /// Lets workers record the jobs that they have popped, and gives them no more. Call it before the replica stops.
-  package func drainPops(on loop: EventLoop) async {
-    await withCheckedContinuation { done in
-      loop.async { [self] in redisClients.popDrain.begin(for: redisClients, on: loop) { done.resume() } }
-    }
-  }
-
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   package func accept(
     _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes

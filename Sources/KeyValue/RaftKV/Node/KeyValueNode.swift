@@ -32,7 +32,6 @@ package final class KeyValueNode: EmbeddedNode, @unchecked Sendable {
   }
 
   package func stop() async {
-    if !Task.isCancelled { await port.drainPops(on: replica.loop) }
     replica.loop.async { [self] in duties = [] }
     await replica.stop()
   }

@@ -5,9 +5,7 @@ import RaftTransport
 ///
 /// Counter-example to stopping at once: the node answers Celery's last pop, and refuses the write that records the job.
 /// Celery then forgets the job.
-///
-/// `@unchecked Sendable`: confined to the node's loop.
-final class PopDrain: @unchecked Sendable {
+final class PopDrain {
   /// The time in which a client may record an element that it has popped, in milliseconds.
   static var recordMilliseconds: UInt64 { 1_000 }
   /// The longest delay, in milliseconds. Without a leader, a pop in progress takes longer.
@@ -16,45 +14,45 @@ final class PopDrain: @unchecked Sendable {
 
   /// Whether blocking writes no longer run.
   private(set) var hasBegun = false
+  /// The time until which a client may be recording an element. It may use another connection for that.
+  private var recordDeadline: UInt64 = 0
   /// The clients whose blocking writes wait for the end; nil after it. Refusing those at once would use up the
   /// retries that their libraries need for the restart.
   private var held: [RESPHandler]? = []
+
+  /// Notes the result of a group with a blocking write.
+  func note(_ result: Result<KeyValueOutcome, ReplicaError>, at now: UInt64) {
+    guard case .success(.replies(let replies)) = result else { return }
+    for reply in replies {
+      switch reply {
+      case .error, .null, .nullArray: continue
+      default: return recordDeadline = now + Self.recordMilliseconds
+      }
+    }
+  }
 
   /// Takes the place of a blocking write, once the drain has begun.
   func hold(_ handler: RESPHandler) {
     if held?.append(handler) == nil { handler.answered(.failure(.notExecuted(.stopping))) }
   }
 
-  /// Calls the handler once the node may stop. The node runs all other commands meanwhile.
+  /// Calls the handler once the node may stop, which may be now. The node runs all other commands meanwhile.
   func begin(for clients: SharedRedisClientState, on loop: EventLoop, then done: @escaping () -> Void) {
     hasBegun = true
-    wait(for: clients, on: loop, until: loop.milliseconds + Self.millisecondsMax, then: done)
+    for handler in clients.all { handler.client.pipeline.splitsAtWaits = true }
+    wait(for: clients.waiting, on: loop, until: loop.milliseconds + Self.millisecondsMax, then: done)
   }
 
   private func wait(
-    for clients: SharedRedisClientState, on loop: EventLoop, until deadline: UInt64,
-    then done: @escaping () -> Void
+    for clients: BlockedClients, on loop: EventLoop, until deadline: UInt64, then done: @escaping () -> Void
   ) {
-    let heldIDs = Set(held?.map(\.client.id) ?? [])
-    // A blocking read takes nothing.
-    let isNeeded = clients.all.contains {
-      $0.isTakingElement && $0.client.group.work.isWrite && !heldIDs.contains($0.client.id)
-    }
-    guard isNeeded, loop.milliseconds < deadline else {
+    let now = loop.milliseconds
+    guard now < deadline, clients.askingCount > 0 || now < recordDeadline else {
       for handler in held.take() ?? [] { hold(handler) }
       return done()
     }
     loop.schedule(after: Self.pollMilliseconds) { [self] in
       wait(for: clients, on: loop, until: deadline, then: done)
     }
-  }
-}
-
-extension RESPHandler {
-  /// Whether the client's blocking command is in progress, or has ended so recently that the client may yet record its result.
-  var isTakingElement: Bool {
-    guard !isOver, client.group.work.mayWait else { return false }
-    return client.isUnderway
-      || !client.isWaiting && connection.loop.milliseconds < client.answerTime + PopDrain.recordMilliseconds
   }
 }

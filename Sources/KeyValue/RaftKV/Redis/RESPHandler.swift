@@ -56,6 +56,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     state.session.login = login ?? access.login(of: connection)
     state.slots = self
     beganInOutage = outage.isOn
+    client.pipeline.splitsAtWaits = clients.popDrain.hasBegun
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
     clients.attach(to: replica)
@@ -447,6 +448,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     // A CONFIG SET must apply to the client's next command.
     if !client.group.work.mayShare { limiter.currentSettings() }
     client.answerTime = now / 1_000_000
+    if isAsking { clients.popDrain.note(result, at: client.answerTime) }
     isServed = false
     if case .failure(let error) = result {
       if error == .notExecuted(.dataFull) { state.dataFullText = limiter.errorText }

@@ -68,6 +68,8 @@ final class RESPPipeline {
   private var usualCount = 0
   /// Whether a request may wait for an element.
   private(set) var mayWait = false
+  /// Whether a command that may wait begins a new group, so that ``PopDrain`` holds back none before it.
+  var splitsAtWaits = false
   /// Whether some calls may be in another namespace than the one that is selected now.
   var hasOtherNamespaces = false
   /// Whether later requests depend on the outcome of the last one.
@@ -173,6 +175,7 @@ final class RESPPipeline {
         continue
       case .reply, .replyMode: continue
       }
+      if next.mayWait, splitsAtWaits, group.end > 0 { break }
       // Reads before the first write run as a query, which allows larger answers.
       if place == firstSlot {
         group.work.isWrite = next.isWrite

@@ -71,11 +71,15 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   /// Starts to notify waiting and subscribed clients of newly applied changes.
   func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
 
-  /// Connects the idle timeout, the subscribers and the deliveries to the replica, once.
+  /// Connects the idle timeout, the stop, the subscribers and the deliveries to the replica, once.
   func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
     isDurable = replica.currentStatus.store == .durable
     settings.isStopping = { [weak replica] in replica?.isStopping ?? true }
+    replica.beforeStop { [weak self, loop = replica.loop] done in
+      guard let self else { return done() }
+      popDrain.begin(for: self, on: loop, then: done)
+    }
     settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
     settings.timer = (replica.shortcuts as? KeyValueFastPaths)?.timeCalls {
       SystemClock.nanoseconds(CLOCK_MONOTONIC)

@@ -35,7 +35,12 @@ final class SiteSwitchDisconnector: @unchecked Sendable {
 
   private func disconnect(_ clients: SharedRedisClientState, in mode: AdvertisedRedisMode, on loop: EventLoop)
   {
-    isDraining = clients.all.contains { $0.isRetired && $0.isTakingElement }
+    isDraining = clients.all.contains { handler in
+      let client = handler.client
+      let hasPopped = !client.isWaiting && loop.milliseconds < client.answerTime + PopDrain.recordMilliseconds
+      return handler.isRetired && !handler.isOver && client.group.work.mayWait
+        && (client.isUnderway || hasPopped)
+    }
     guard !isDraining else {
       loop.schedule(after: PopDrain.recordMilliseconds / 10) { [self, weak clients] in
         if let clients { disconnect(clients, in: mode, on: loop) }

@@ -31,6 +31,7 @@ extension ReplicaHost {
   func stopGracefully(within milliseconds: UInt64? = nil, then done: @escaping @Sendable () -> Void) {
     loop.preconditionOnLoop()
     shutdown.whenClosed(done)
+    if milliseconds == nil, shutdown.prepare(then: { [self] in stopGracefully {} }) { return }
     let patience = (milliseconds ?? options.handoverMilliseconds).asTimeout
     if milliseconds != nil {
       shutdown.keeperDeadline = min(shutdown.keeperDeadline, loop.milliseconds + patience)
@@ -61,6 +62,7 @@ extension ReplicaHost {
   func leave(then done: @escaping @Sendable () -> Void) {
     loop.preconditionOnLoop()
     guard shutdown.whenLeft == nil, !shutdown.hasBegun else { return stopGracefully(then: done) }
+    if shutdown.prepare(then: { [self] in leave(then: done) }) { return }
     shutdown.whenLeft = done
     withCluster { $0.leave() }
   }

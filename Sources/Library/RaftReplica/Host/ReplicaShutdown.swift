@@ -15,6 +15,8 @@ final class ReplicaShutdown {
   var whenLeft: Handler?
   /// The handlers to call when the store is closed; nil once it is.
   private var waiting: [Handler]? = []
+  /// Lets clients finish their work before a graceful stop; nil once that has begun.
+  var preparation: ((_ done: @escaping () -> Void) -> Void)?
   weak var keeper: (any LogArchiver)?
   /// The time until which the keeper may hold up the stop.
   var keeperDeadline = UInt64.max
@@ -24,6 +26,13 @@ final class ReplicaShutdown {
 
   /// Calls the handler once the store is closed, which may be now.
   func whenClosed(_ done: @escaping Handler) { if waiting?.append(done) == nil { done() } }
+
+  /// Begins the preparation, unless there is none left to do. Returns whether it will call the handler.
+  func prepare(then done: @escaping () -> Void) -> Bool {
+    guard !hasBegun, let preparation = preparation.take() else { return false }
+    preparation(done)
+    return true
+  }
 
   /// Begins to drain, or shortens the wait. Returns whether it began.
   func drain(until limit: UInt64) -> Bool {
@@ -44,7 +53,7 @@ final class ReplicaShutdown {
   }
 
   func stop() {
-    isStopped = true
+    (isStopped, preparation) = (true, nil)
     timer?.cancel()
   }
 

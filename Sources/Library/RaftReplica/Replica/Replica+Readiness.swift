@@ -16,6 +16,12 @@ extension Replica {
     host.progress.alsoWhenApplied.append(handler)
   }
 
+  /// Lets a graceful stop wait until the handler calls its argument, while the replica still serves. Call this on ``loop``.
+  package func beforeStop(_ handler: @escaping (_ done: @escaping () -> Void) -> Void) {
+    loop.preconditionOnLoop()
+    host.shutdown.preparation = handler
+  }
+
   /// The maximum time by which this replica may lag behind writes that others have acknowledged, in
   /// milliseconds. It is nil, meaning unknown, until the replica has served a linearizable read.
   package var ageMilliseconds: UInt64? { onLoop { host.ageMilliseconds } }
