@@ -26,7 +26,7 @@ final class PopDrain {
     for reply in replies {
       switch reply {
       case .error, .null, .nullArray: continue
-      default: return recordDeadline = now + Self.recordMilliseconds
+      default: recordDeadline = now + Self.recordMilliseconds
       }
     }
   }
