@@ -3,6 +3,13 @@ import RaftServer
 import RaftTransport
 
 extension RESPHandler: ListeningClient {
+  /// The current permissions of the client; nil if it has all.
+  var limitedPermissions: UserPermissions? {
+    let login = client.state.session.login
+    let userPermissions = effectiveUsers(for: login)?.userPermissions(of: login)
+    return userPermissions?.isUnrestricted == true ? nil : userPermissions
+  }
+
   var listensWithoutAccess: Bool {
     accessRefusal(as: client.state.session.login) != nil && (isListening || awaitsChanges || tracking.isOn)
   }

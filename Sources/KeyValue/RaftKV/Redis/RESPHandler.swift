@@ -149,13 +149,6 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     if messages.count >= Self.messageBytesMax { sendMessages() }
   }
 
-  /// The current permissions of the client; nil if it has all.
-  var limitedPermissions: UserPermissions? {
-    let login = state.session.login
-    let userPermissions = effectiveUsers(for: login)?.userPermissions(of: login)
-    return userPermissions?.isUnrestricted == true ? nil : userPermissions
-  }
-
   var hasMessages: Bool { !messages.isEmpty }
 
   /// Whether the client is subscribed to channels, or blocked until a key changes.
