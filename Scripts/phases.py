@@ -135,21 +135,13 @@ def build(_: list[Test]) -> list[Check]:
 
 
 def compute(tests: list[Test]) -> list[Check]:
-    """The optimizer mostly uses one processor, so the release builds run here, beside the tests of the debug build."""
-    own = [test for test in tests if test.is_long and test.phase == "compute"]
-    first, rest = "release build of raftsim", "release builds"
-    checks = suites(test for test in own if not test.has_processes)
-    for check in checks:
-        check.is_calm = True
+    own = [test for test in tests if test.is_long and test.phase == "compute" and test.has_processes]
+    built = "release builds"
     return [
-        tool(first, "Tests/Tools/test-release.sh build raftsim", is_calm=False),
-        tool(rest, "Tests/Tools/test-release.sh build raftnode raftfuzz raftbench-sketches", first, is_calm=False),
-        tool("simulations", "Tests/Tools/test-release.sh simulations", first),
-        tool("sketches", ".build/release/raftbench-sketches --elements 1000000", rest),
-        tool("async frames", f"Tests/Tools/check-frames.py {RELEASE}", rest),
-        *suites((test for test in own if test.has_processes), "database", after=rest),
-        *checks,
-        tool("API", "make api BUILT=1", rest),
+        tool(built, "Tests/Tools/test-release.sh build raftnode raftfuzz raftbench-sketches", is_calm=False),
+        tool("sketches", ".build/release/raftbench-sketches --elements 1000000", built),
+        tool("async frames", f"Tests/Tools/check-frames.py {RELEASE}", built),
+        *suites(own, "database", after=built),
         tool("lint", "make lint"),
     ]
 
@@ -166,6 +158,20 @@ def processes(tests: list[Test]) -> list[Check]:
         *suites((test for test in own if test.has_processes), "database"),
         *suites(test for test in own if test.is_long and not test.has_processes),
         *suites((test for test in shells if not test.is_long), sockets="dispatch"),
+    ]
+
+
+def compute_more(tests: list[Test]) -> list[Check]:
+    """With these, the usual phases would take over 90 minutes on two slow cores."""
+    checks = suites(test for test in tests if test.is_long and test.phase == "compute" and not test.has_processes)
+    for check in checks:
+        check.is_calm = True
+    built = "release build of raftsim"
+    return [
+        tool(built, "Tests/Tools/test-release.sh build raftsim", is_calm=False),
+        tool("simulations", "Tests/Tools/test-release.sh simulations", built),
+        *checks,
+        tool("API", "make api BUILT=1", built),
     ]
 
 
@@ -260,5 +266,5 @@ def soaks(tests: list[Test]) -> list[Check]:
     return [*first, *second, last]
 
 
-MORE = (costs, build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
+MORE = (compute_more, costs, build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
 PHASES = {phase.__name__.replace("_", "-"): phase for phase in (build, compute, processes, *MORE)}
