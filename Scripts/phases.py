@@ -33,6 +33,10 @@ MEMORY_LIMIT = "test_memory_limit"
 CONVERSION = "test_conversion"
 # It follows the newest Redis and Valkey, whose next release would fail an unrelated change.
 NEWER_REDIS = "test_newer_redis"
+# Each takes minutes on two slow cores.
+LONG_SCENARIOS = [
+    f"test_{name}" for name in "provision failing_over splitting members disasters undo procedures listeners".split()
+]
 IMPORTS = (
     "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
     "busy full_buffer crash functions high_database dead_leader cut_load planted early_client shards_in_turn "
@@ -154,7 +158,7 @@ def processes(tests: list[Test]) -> list[Check]:
     return [
         scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
         scenario("imports", f"test-importing.py {RELEASE} {IMPORTS}"),
-        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION, NEWER_REDIS)),
+        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION, NEWER_REDIS, *LONG_SCENARIOS)),
         *suites((test for test in own if test.has_processes), "database"),
         *suites(test for test in own if test.is_long and not test.has_processes),
         *suites((test for test in shells if not test.is_long), sockets="dispatch"),
@@ -173,6 +177,10 @@ def compute_more(tests: list[Test]) -> list[Check]:
         *checks,
         tool("API", "make api BUILT=1", built),
     ]
+
+
+def scenarios(_: list[Test]) -> list[Check]:
+    return [pytest(name) for name in LONG_SCENARIOS]
 
 
 def costs(_: list[Test]) -> list[Check]:
@@ -266,5 +274,5 @@ def soaks(tests: list[Test]) -> list[Check]:
     return [*first, *second, last]
 
 
-MORE = (compute_more, costs, build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
+MORE = (compute_more, scenarios, costs, build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
 PHASES = {phase.__name__.replace("_", "-"): phase for phase in (build, compute, processes, *MORE)}

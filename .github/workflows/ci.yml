@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/prepare
       - run: .ci/run
-      - run: .ci/run compute-more
+      - run: .ci/run compute-more scenarios
 
   # This job has never run. A release has no files for macOS, so a tag doesn't wait for it.
   macos:
