@@ -89,7 +89,7 @@ class Test:
         self.traits = self.own_traits | declared_traits().get((self.module, self.suite, ""), set())
         self.has_processes = ".EndToEnd/" in name
         self.is_long = "long" in self.traits or self.module in map(module_of, LONG_FOLDERS)
-        self.phase = "processes" if self.has_processes or "realTime" in self.traits else "compute"
+        self.phase = "processes" if self.has_processes or "realTime" in self.traits else "compute-more"
         if self.has_processes:
             self.phase = PHASE_OF_SUITE.get(self.suite, self.phase)
 
@@ -139,7 +139,7 @@ def build(_: list[Test]) -> list[Check]:
 
 
 def compute(tests: list[Test]) -> list[Check]:
-    own = [test for test in tests if test.is_long and test.phase == "compute" and test.has_processes]
+    own = [test for test in tests if test.is_long and test.phase == "compute"]
     built = "release builds"
     return [
         tool(built, "Tests/Tools/test-release.sh build raftnode raftfuzz raftbench-sketches", is_calm=False),
@@ -167,7 +167,7 @@ def processes(tests: list[Test]) -> list[Check]:
 
 def compute_more(tests: list[Test]) -> list[Check]:
     """With these, the usual phases would take over 90 minutes on two slow cores."""
-    checks = suites(test for test in tests if test.is_long and test.phase == "compute" and not test.has_processes)
+    checks = suites(test for test in tests if test.is_long and test.phase == "compute-more")
     for check in checks:
         check.is_calm = True
     built = "release build of raftsim"
