@@ -109,7 +109,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: raftnode
-          image: "raftnode:0.10.0"
+          image: "raftnode:0.11.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -79,7 +79,7 @@ namespaces: {}
 #  "1":
 #    maxmemory: 2gb
 #    maxmemory-policy: allkeys-lru
-# Options of each node, such as `hold-level: 11`.
+# Options of each node, such as `hold-level: 12`.
 options: {}
 
 backup:

@@ -398,7 +398,7 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Option(
     \.replica.heldLevel, .level, default: "no hold",
-    "Keep the cluster from rising above this feature level, so that you can downgrade to the previous version. Version 0.9 has level 11."
+    "Keep the cluster from rising above this feature level, so that you can downgrade to the previous version. Version 0.10 has level 12."
   )
   var holdLevel: Setting?
 

@@ -11,7 +11,7 @@ struct RaftNodeCommand: RootCommand {
   typealias Documented = ManPageAndCompletionRoot
 
   /// The version that nodes report in their status.
-  static let versionNumber = "0.10.0"
+  static let versionNumber = "0.11.0"
 
   static let configuration = CommandConfiguration(
     commandName: "raftnode", version: "raftnode \(versionNumber)",

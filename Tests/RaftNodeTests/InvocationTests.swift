@@ -275,6 +275,6 @@ struct HelpTests {
 
   @Test("the version is one line")
   func version() {
-    #expect(printed(["--version"]) == "raftnode 0.10.0")
+    #expect(printed(["--version"]) == "raftnode 0.11.0")
   }
 }

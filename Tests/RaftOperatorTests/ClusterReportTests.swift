@@ -49,7 +49,7 @@ struct ClusterReportTests {
   @Test("the newest level names the release that reads it")
   func newestLevel() throws {
     let view = try Self.view(1, role: "leader", members: [1], more: #","level":\#(FeatureLevel.highest)"#)
-    #expect(try Self.report([view]).notesOfLevel.first?.hasSuffix("a version before 0.10.") == true)
+    #expect(try Self.report([view]).notesOfLevel.first?.hasSuffix("a version before 0.11.") == true)
   }
 
   @Test("nothing, if there are no problems")

@@ -20,8 +20,8 @@ public enum FeatureLevel {
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
   /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 merged request groups and
   /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
-  /// idempotency keys. Level 10 is that of version 0.8, level 11 that of 0.9, and level 12 that of 0.10.
-  public static let highest: UInt8 = 12
+  /// idempotency keys. Level 10 is that of version 0.8, level 11 that of 0.9, level 12 that of 0.10, and level 13 that of 0.11.
+  public static let highest: UInt8 = 13
 
   /// The level from which members may have the store `log`.
   package static var ofLogStore: UInt8 { 12 }

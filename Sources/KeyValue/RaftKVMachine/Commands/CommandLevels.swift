@@ -58,13 +58,22 @@ extension FeatureLevel {
     let eighth = "bf.card bf.insert xackdel xdelex"
     // Only connections answer these, but a script that names one gets another error once it is known.
     let tenth = "bgsave lastsave save"
+    let twelfth = "increx msetex xcfgset xidmprecord xnack"
     let lists: [(String, UInt8)] = [
       (first, lowest), (connections, lowest), (scripts, 4), (collections, 5), (sixth, 6), (seventh, 7),
-      (eighth, 8), (tenth, 10),
+      (eighth, 8), (tenth, 10), (twelfth, 12),
     ]
     let levels = lists.flatMap { names, level in names.split { $0.isWhitespace }.map { (String($0), level) } }
     return Dictionary(levels) { level, _ in level }
   }()
+
+  /// The commands that came with documents. Their subcommands, including `HELP`, have the same level.
+  private static let documentCommands = Set(
+    """
+    json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear json.debug
+    json.del json.forget json.get json.merge json.mget json.mset json.numincrby json.nummultby json.numpowby
+    json.objkeys json.objlen json.resp json.set json.strappend json.strlen json.toggle json.type module
+    """.split { $0.isWhitespace })
 
   /// Returns the lowest level at which a log may contain a command. A subcommand has the level of its command,
   /// unless it came later.
@@ -73,11 +82,12 @@ extension FeatureLevel {
   /// new, and counts as a string command. During an upgrade, an older node rejects it as unknown while the
   /// others store its result, and the data of the nodes differs from then on.
   static func ofCommand(_ name: String) -> UInt8 {
-    if name.hasPrefix("json.") || name.hasPrefix("module") { return ofDocuments }
+    let command: Substring = name.prefix { $0 != "|" }
+    if documentCommands.contains(command) { return ofDocuments }
     if name == "script|show" { return ofRedis88 }
     if name.hasSuffix("|help") && name != "object|help" || name == "command|getkeysandflags" { return 8 }
     if name.hasPrefix("cluster|") || name.hasPrefix("pubsub|shard") { return 6 }
     if name.hasPrefix("client|tracking") || name == "client|caching" { return 7 }
-    return commands[String(name.prefix { $0 != "|" })] ?? highest
+    return commands[String(command)] ?? highest
   }
 }
