@@ -15,6 +15,7 @@ COMMITS = {
     "0.7.0": "327acfb7",
     "0.8.0": "023f6763",
     "0.9.0": "4a067dc3",
+    "0.10.0": "cdd8f15f",
 }
 # The only release whose nodes can run beside this version's, and the only one that the tests build.
 PREVIOUS = list(COMMITS)[-1]
