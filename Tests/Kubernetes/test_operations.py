@@ -286,10 +286,11 @@ def roll_back_to_recovery(shell, ordinal, voters):
 
 def test_from_the_previous_release_and_back(shell):
     shell.use_chart(PREVIOUS)
-    install(shell, users={"app": {"role": "write"}}, options={"hold-level": 11})
+    install(shell, users={"app": {"role": "write"}}, options={"hold-level": 12}, requireTLS=False)
     credentials = "kubectl get secrets raftnode-key raftnode-user-admin raftnode-user-app --output yaml"
     before = shell.run(credentials)
     shell.use_chart()
+    shell.run("sed -i /requireTLS/d values.yaml")
     assert "requireTLS=true once all clients use TLS" in shell.refusal(UPGRADE)
     upgrade = f"{UPGRADE} --set requireTLS=true"
     with Writers(shell):
@@ -495,17 +496,16 @@ def test_manifest(shell):
 @pytest.mark.parametrize("tool", ["kubectl", "helm"])
 def test_from_the_previous_manifest(shell, tool):
     shell.follow("Without Helm", 1)
+    shell.run("kubectl create secret generic raftnode-user-admin --from-literal password=earlier-password")
     shell.run(f"git -C '{ROOT}' show {COMMITS[PREVIOUS]}:Packaging/kubernetes.yaml | kubectl apply --filename -")
     shell.await_health()
-    shell.raftnode("user add admin --role admin <<<earlier-password")
     former = shell.uids()
-    shell.run("kubectl create secret generic raftnode-user-admin --from-literal password=earlier-password")
-    with Writers(shell, is_anonymous=tool == "helm"):
+    with Writers(shell):
         if tool == "helm":
             assert "requireLogin=false" in shell.refusal("helm install raftnode Packaging/chart --take-ownership")
             shell.follow("Moving from the manifest to Helm")
             assert not former & shell.uids()
-            assert "level 11 is held" in shell.raftnode("status")
+            assert "level 12 is held" in shell.raftnode("status")
             shell.run(f"sed -i /hold-level/d values.yaml; {UPGRADE} --set resources.requests.cpu=1,replicas=4 --wait")
         else:
             shell.follow("Without Helm", 3)

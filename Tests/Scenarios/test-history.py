@@ -59,7 +59,7 @@ class DigestingLoad(Load):
 def moments(options: argparse.Namespace) -> None:
     """Across an upgrade and a killed leader, a restore has the digest that the cluster had."""
     with Cluster(options.old or options.executable, arguments=PATIENT, starts=False) as cluster:
-        cluster.start(extra=["--hold-level", "11"])
+        cluster.start(extra=["--hold-level", "12"])
         place = Place(cluster)
         place.schedule("--log-lag", "1s")
         with DigestingLoad(cluster) as load:
@@ -67,7 +67,7 @@ def moments(options: argparse.Namespace) -> None:
             early = set(load.digests.copy())
             cluster.kill()
             cluster.start(options.executable.resolve())
-            eventually("the level rises", lambda: all(node.status()["level"] > 11 for node in cluster.nodes))
+            eventually("the level rises", lambda: all(node.status()["level"] > 12 for node in cluster.nodes))
             load.await_writes(max(options.count // 6, 3))
             cluster.await_leader().kill()
             load.await_writes(max(options.count // 6, 3))

@@ -20,11 +20,11 @@ from pathlib import Path
 from harness.cluster import Cluster, NeverHappened, Node, eventually
 from harness.load import Load, Violation
 from harness.place import Place
-from harness.releases import PREVIOUS, build_release, version_of
+from harness.releases import PREVIOUS, WRITER_OF_OLD_LEVELS, build_release, version_of
 
 ROLES = ("leader", "follower 1", "follower 2")
 # The feature level of the previous release.
-LEVEL = 11
+LEVEL = 12
 HOLD = ["--hold-level", str(LEVEL)]
 
 
@@ -192,7 +192,7 @@ class Trial:
         self.one_by_one(range(3))
 
 
-def run(old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], None]) -> bool:
+def run(old: Path, new: Path, name: str, store: str | None, steps: Callable[[Trial], None]) -> bool:
     start = time.monotonic()
     try:
         held = {"RAFTNODE_HOLD_LEVEL": str(LEVEL - 1)} if steps is Trial.unfinalized else {}
@@ -212,7 +212,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=Path, help="the executable to upgrade to")
     parser.add_argument("--old", type=Path, help="the executable of the previous release; by default, it is built")
-    parser.add_argument("--build", action="store_true", help="only build that release")
+    parser.add_argument("--build", action="store_true", help="only build the releases that tests run")
     parser.add_argument("--only", default="", help="run the trials whose names contain this text")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
@@ -221,21 +221,28 @@ def main() -> None:
     if version_of(old) != PREVIOUS:
         parser.error(f"{old} is version {version_of(old)}, and only {PREVIOUS} can run beside this one")
     if options.build:
+        build_release(WRITER_OF_OLD_LEVELS)
         return
 
-    trials: list[tuple[str, str, Callable[[Trial], None]]] = [
+    trials: list[tuple[str, str | None, Callable[[Trial], None]]] = [
         ("there and back while the level is held, in memory", "memory", Trial.there_and_back),
-        ("there and back while the level is held", "database", Trial.there_and_back),
-        ("snapshots in both directions", "database", Trial.snapshots),
         ("backups and their log", "database", Trial.backups),
-        ("back with a directory that the new version has created", "database", Trial.new_member),
         ("refused while the old nodes are held below their level", "database", Trial.unfinalized),
-        ("no way back once the hold has ended", "database", Trial.too_late),
-        ("all at once after kill -9", "database", Trial.all_at_once),
     ]
+    stores = [("with a database", "database"), ("with the default store", None)]
+    for words, store in stores:
+        trials += [
+            (f"there and back while the level is held, {words}", store, Trial.there_and_back),
+            (f"snapshots in both directions, {words}", store, Trial.snapshots),
+            (f"back with a directory that the new version has created, {words}", store, Trial.new_member),
+            (f"no way back once the hold has ended, {words}", store, Trial.too_late),
+            (f"all at once after kill -9, {words}", store, Trial.all_at_once),
+        ]
+    # The order of the followers chooses the store, so each store has the leader in every position.
     for order in itertools.permutations(range(3)):
-        name = "one by one: " + ", ".join(ROLES[position] for position in order)
-        trials.append((name, "database", partial(Trial.one_by_one, order=order)))
+        words, store = stores[order.index(1) < order.index(2)]
+        name = f"one by one, {words}: " + ", ".join(ROLES[position] for position in order)
+        trials.append((name, store, partial(Trial.one_by_one, order=order)))
     trials = [trial for trial in trials if options.only in trial[0]]
     if not trials:
         parser.error(f"no trial has '{options.only}' in its name")

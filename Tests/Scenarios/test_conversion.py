@@ -1,6 +1,6 @@
 """Collections from before feature level 9 get their trees while clients use them.
 
-CONVERSION_MEMBERS chooses a larger sorted set. The previous release stores the data, at level 8."""
+CONVERSION_MEMBERS chooses a larger sorted set. Version 0.9 stores the data, at level 8."""
 
 import os
 import random
@@ -9,7 +9,7 @@ import time
 
 from harness.cluster import Cluster, eventually
 from harness.redis_server import RedisServer, contents, insist_all
-from harness.releases import PREVIOUS, build_release
+from harness.releases import WRITER_OF_OLD_LEVELS, build_release
 
 MEMBERS = int(os.environ.get("CONVERSION_MEMBERS", 150_000))
 MEMBERS_PER_TICK = 2_000
@@ -149,7 +149,7 @@ def ranks_are_cheap(node):
 
 
 def start_held(cluster):
-    cluster.start(build_release(PREVIOUS), ["--hold-level", "8"])
+    cluster.start(build_release(WRITER_OF_OLD_LEVELS), ["--hold-level", "8"])
     eventually("all vote at level 8", lambda: cluster.is_settled() and cluster.nodes[0].status()["level"] == 8)
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from harness.clients import framed
 from harness.cluster import Cluster, eventually, with_memory
-from harness.releases import PREVIOUS, build_release
+from harness.releases import WRITER_OF_OLD_LEVELS, build_release
 
 MIB = 1 << 20
 BIT = 400_000_000
@@ -43,7 +43,7 @@ def test_deleting_cold_long_values(raftnode, small, slow_disk, is_whole):
     long, short = chance.randbytes(32 * MIB), chance.randbytes(4_000)
     with Cluster(raftnode, 1, arguments=PATIENT, starts=False) as cluster:
         node = cluster.nodes[0]
-        cluster.start(*((build_release(PREVIOUS), ["--hold-level", "8"]) if is_whole else ()))
+        cluster.start(*((build_release(WRITER_OF_OLD_LEVELS), ["--hold-level", "8"]) if is_whole else ()))
         with node.redis(600) as client:
             for number in range(300):
                 client.insist("SET", f"a{number}", short)

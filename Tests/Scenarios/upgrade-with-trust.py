@@ -1,4 +1,4 @@
-"""Upgrades a cluster from the previous release by the changelog's steps, under clients on other machines.
+"""Upgrades a cluster from the previous release, under clients on other machines that must keep their access.
 
     Scripts/python.sh Tests/Scenarios/upgrade-with-trust.py EXECUTABLE
 """
@@ -60,10 +60,11 @@ class Clients:
 
 def trial(new: Path, has_users: bool) -> None:
     with Network(build_release(PREVIOUS)) as network, ThreadPoolExecutor() as pool:
-        nodes = network.start_cluster("--store", "database")
+        # Clients that log in, or that explicit rules admit, need no trust.
+        nodes = network.start_cluster("--store", "database", *([] if has_users else ["--trust", "10.8.0.0/24"]))
         remote, stranger = network.machine("10.8.0.5"), network.machine("10.9.0.7")
         if has_users:
-            with remote.redis(HOSTS[0]) as admin:
+            with nodes[0].machine.redis(HOSTS[0]) as admin:
                 for line in ["ACL SETUSER root on >secret ~* &* +@all", "AUTH root secret", SENTINEL_RECIPE]:
                     admin.insist(*line.split())
             for node in nodes:
@@ -77,7 +78,7 @@ def trial(new: Path, has_users: bool) -> None:
             if running.done():
                 running.result()
 
-        def restart(node: RemoteNode, executable: Path | None = None) -> None:
+        def restart(node: RemoteNode, executable: Path) -> None:
             offer([host for host in HOSTS if host != node.machine.address])
             node.stop()
             node.start(executable)
@@ -90,12 +91,6 @@ def trial(new: Path, has_users: bool) -> None:
 
         try:
             former = level()
-            # Clients that log in, or that explicit rules admit, need no step.
-            if not has_users:
-                for node in nodes:
-                    node.environment["RAFTNODE_TRUST"] = "10.8.0.0/24"
-                # The previous release must still start with the variable.
-                restart(nodes[0])
             for node in nodes:
                 restart(node, new)
             eventually("the level rises", lambda: level() > former)

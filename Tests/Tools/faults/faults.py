@@ -19,7 +19,7 @@ import tempfile
 import time
 from concurrent.futures import ProcessPoolExecutor
 
-from harness.releases import PREVIOUS, build_release
+from harness.releases import WRITER_OF_OLD_LEVELS, build_release
 from history import History
 from node import Node
 from table import make_cases
@@ -59,7 +59,7 @@ class Bench:
         self.store = "database"
         self.log = copy.copy(self)
         self.log.store, self.log.prepared, self.log.history = "log", self.path("log"), History()
-        # The previous release keeps its log in RocksDB while it holds the level of version 0.3.
+        # Version 0.9 keeps its log in RocksDB while it holds the level of version 0.3.
         self.old = copy.copy(self)
         self.old.writer = previous, ["--hold-level", "5"]
         self.old.prepared, self.old.history = self.path("old"), History()
@@ -159,7 +159,7 @@ def main():
     os.chmod(folder, 0o755)
     # Copies the executable, so that a build in the meantime doesn't affect the test.
     executable = shutil.copy(options.executable, os.path.join(folder, "raftnode"))
-    previous = str(build_release(PREVIOUS))
+    previous = str(build_release(WRITER_OF_OLD_LEVELS))
     names = [case.name for case in make_cases(None)]
     chosen = [number for number, name in enumerate(names) if options.only in name and number + 1 >= options.first]
     begun = time.monotonic()

@@ -17,8 +17,10 @@ COMMITS = {
     "0.9.0": "4a067dc3",
     "0.10.0": "cdd8f15f",
 }
-# The only release whose nodes can run beside this version's, and the only one that the tests build.
+# The only release whose nodes can run beside this version's, and the one that the upgrade tests build.
 PREVIOUS = list(COMMITS)[-1]
+# The last release that can hold every old feature level. Tests let it write data that is too large to record.
+WRITER_OF_OLD_LEVELS = "0.9.0"
 
 
 def is_since(version: str, first: str) -> bool:

@@ -29,9 +29,9 @@ def connect(host: str, *login: str, is_plain: bool = False) -> RedisClient:
 
 
 class Writers:
-    def __init__(self, namespace: Namespace, is_anonymous: bool = False) -> None:
+    def __init__(self, namespace: Namespace) -> None:
         self.namespace = namespace
-        self.login = () if is_anonymous else ("admin", namespace.secret("raftnode-user-admin"))
+        self.login = ("admin", namespace.secret("raftnode-user-admin"))
         self.acknowledged: list[int] = []
         self.fewest_running = 3
         self.is_over = threading.Event()

@@ -7,8 +7,6 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from harness.redis_server import plain
-
 from .results import Result
 
 Relation = Callable[[Result, Result], bool]
@@ -26,13 +24,7 @@ class Correction:
     diverges: bool = False
 
 
-CORRECTIONS: list[Correction] = [
-    Correction(
-        "documents have the ACL category `json`",
-        "ACL CAT$",
-        lambda old, new: [*map(plain, old.reply.items), b"json"] == plain(new.reply),
-    ),
-]
+CORRECTIONS: list[Correction] = []
 
 
 def correction(old: Result, new: Result, earlier: Sequence[Result]) -> Correction | None:

@@ -71,9 +71,6 @@ class Reader:
 
     def of_command(self, words: list[str], reply: Reply) -> Result:
         request = shown(words)
-        if words[0] == "XINFO":
-            # Version 0.9 lacks them.
-            reply = replies.without_later_fields(reply)
         is_timed = TIMED.match(request) or words[0] == "DUMP" and reply.text.startswith(TIMED_DUMPS)
         return Result(request, reply, replies.essence(words, reply, self.slack) if is_timed else reply.raw)
 
