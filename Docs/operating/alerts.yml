@@ -23,11 +23,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Cluster {{ $labels.raft_cluster }}: it has the problem {{ $labels.code }}. raftnode status says what to do."
-      # A node of version 0.9 names no cluster, so it is compared with the whole job.
       - alert: RaftnodeMixedVersions
         expr: >-
           count by (job, raft_cluster) (count by (job, raft_cluster, version) (raftnode_build_info)) > 1
-          or count by (job) (count by (job, version) (raftnode_build_info)) > 1 and on (job) raftnode_build_info{raft_cluster=""}
         for: 1h
         labels: {code: mixed_versions, severity: warning}
         annotations:

@@ -14,13 +14,11 @@ import RaftTransport
 struct Launcher {
   private let plan: NodeLaunchConfiguration
   private let settings: NodeSettings
-  /// See ``NodePlacement/inMemory``.
-  private let inMemory: NodeLaunchConfiguration?
   private let logger: Logger
   private let memory = MemoryLimit()
 
-  init(_ plan: NodeLaunchConfiguration, orInMemory inMemory: NodeLaunchConfiguration? = nil) {
-    (self.plan, settings, self.inMemory) = (plan, plan.settings, inMemory)
+  init(_ plan: NodeLaunchConfiguration) {
+    (self.plan, settings) = (plan, plan.settings)
     logger = Logger(label: "raftnode") { [level = plan.settings.logLevel] _ in LineLogHandler(level: level) }
   }
 
@@ -40,12 +38,10 @@ struct Launcher {
   private func run(until signals: ProcessSignals) async -> ExitStatus {
     let (status, environment) = await runReplica(until: signals.stream())
     switch environment?.finish() ?? .unused {
-    case .unused: return status
-    case .staysInMemory:
-      guard status == .success, let inMemory, !signals.isStopping else { return status }
-      // The node may have been admitted in the moment before it stopped.
-      return await (VolumeSurvey(at: settings.volume.path) == nil ? Launcher(inMemory) : Launcher(plan))
-        .run(until: signals)
+    case .unused:
+      // Up to 0.9, the default store is `memory`, and such a node refuses a directory with a volume.
+      if status == .tooOld, !settings.isStoreChosen { environment?.removeEmptyVolume() }
+      return status
     // A signal that was meant for the empty replica must also stop the restored one.
     case .restored: return await runReplica(until: signals.stream()).status
     // `_exit` skips the cleanup of the database library, which the restoring thread still uses.
@@ -71,7 +67,7 @@ struct Launcher {
       let provision = try settings.provision.map(ProvisionFile.read)
       let port = try clientPort(expecting: provision)
       let environment = ProcessStartupEnvironment(plan, backups: provision?.backups, logger)
-      let startup = try environment.prepare(mayStayInMemory: inMemory != nil, beside: redisFiles)
+      let startup = try environment.prepare(beside: redisFiles)
       let replica = try await start(security?.first, port, startup)
       replica.loop.async { port.followUsers(of: replica) }
       let runner = NodeStartupRunner(startup, of: replica, in: environment)
@@ -173,7 +169,6 @@ struct Launcher {
     if access(plan.memberFile, F_OK) == 0 || access("\(plan.memberFile).login", F_OK) == 0 {
       options.formerMemberFile = plan.memberFile
     }
-    options.isMemoryProvisional = settings.store == .memory && !settings.isStoreChosen
     if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,

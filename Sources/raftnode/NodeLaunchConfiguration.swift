@@ -116,10 +116,6 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
       replica.featureLevel = max(level, FeatureLevel.lowestServed)
     }
     if let fault = replica.faultOfHeldLevel(named: "--hold-level") { throw UsageError(fault) }
-    if store == .log, isStoreChosen, replica.heldLevel ?? .max < FeatureLevel.ofLogStore {
-      throw UsageError(
-        "--store log needs feature level \(FeatureLevel.ofLogStore), which --hold-level prevents")
-    }
     (replica.flushes.savesWrites, volume.isLogStore) = (store == .database, store == .log)
     // A node that restarts without the option gives up its priority.
     replica.priority = replica.priority ?? 0
@@ -160,12 +156,11 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
   /// Validates the options from the command line.
   ///
   /// - Parameters:
-  ///   - defaultStore: The store if the options name none.
   ///   - memory: The memory that the system allows the node, in bytes.
   ///   - space: Returns the bytes on the disk of a directory.
   /// - Throws: ``UsageError`` for the first invalid option.
   init(
-    _ options: NodeCommandOptions, defaultStore: StoreName = .log, memory: Int = MemoryLimit().bytes,
+    _ options: NodeCommandOptions, memory: Int = MemoryLimit().bytes,
     space: (String) -> (free: UInt64, total: UInt64)? = { PlatformFileOperations.space(at: $0) }
   ) throws(UsageError) {
     guard let ip = options.ip else {
@@ -178,7 +173,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
       key: options.key, certificate: options.certificate, certificateKey: options.certificateKey,
       authority: options.authority, revoked: options.revoked)
     if options.elastic { settings.admission = .open }
-    try readStore(options, orElse: defaultStore)
+    try readStore(options)
     if options.plainPeers { try OptionDependency.key.check("--plain-peers", settings) }
     if options.noSync { try OptionDependency.durable.check("--no-sync", settings) }
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
@@ -346,11 +341,9 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     return name
   }
 
-  private mutating func readStore(_ options: NodeCommandOptions, orElse defaultStore: StoreName)
-    throws(UsageError)
-  {
+  private mutating func readStore(_ options: NodeCommandOptions) throws(UsageError) {
     let chosen = try Self.store(options)
-    (settings.store, settings.isStoreChosen) = (chosen ?? defaultStore, chosen != nil)
+    (settings.store, settings.isStoreChosen) = (chosen ?? .log, chosen != nil)
     let path = try options.volume.map(ArgumentParsing.path) ?? settings.volume.path
     guard !path.isEmpty else { throw UsageError("--volume is empty; it must name a directory") }
     // A directory that exists may hold the node's data.

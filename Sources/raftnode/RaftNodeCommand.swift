@@ -41,7 +41,7 @@ extension NodeCommandOptions: ParsableCommand {
       RaftSystem.exit(ExitStatus.unavailable.rawValue)
     }
     MemoryLimit.state(plan.settings.memoryLimit)
-    let launcher = Launcher(plan, orInMemory: placement.inMemory)
+    let launcher = Launcher(plan)
     // Tasks started by the main thread inherit its higher priority, which an ordinary user may not set.
     // libdispatch would complain about that on standard error.
     Task.detached(priority: .medium) { RaftSystem.exit(await launcher.run().rawValue) }

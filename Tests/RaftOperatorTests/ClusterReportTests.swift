@@ -77,18 +77,18 @@ struct ClusterReportTests {
   }
 
   @Test(
-    "the advice to finish an upgrade names the way back, unless it is kept", arguments: [nil, 11] as [UInt8?])
+    "the advice to finish an upgrade names the way back, unless it is kept", arguments: [nil, 12] as [UInt8?])
   func wayBack(held: UInt8?) throws {
     var leader = try Self.view(1, role: "leader", version: "2")
-    (leader.level, leader.levelHeldBackBy, leader.heldLevel) = (11, [Self.address(2)], held)
+    (leader.level, leader.levelHeldBackBy, leader.heldLevel) = (12, [Self.address(2)], held)
     let foundProblems = try Self.report([leader, try Self.view(2), try Self.view(3)]).foundProblems
-    #expect(foundProblems.map { $0.advice.hasSuffix("add --hold-level 11.") } == [held == nil])
+    #expect(foundProblems.map { $0.advice.hasSuffix("add --hold-level 12.") } == [held == nil])
   }
 
   @Test("the advice to finish an upgrade names no level that a node refuses to hold")
   func noWayBack() throws {
     var leader = try Self.view(1, role: "leader", version: "2")
-    (leader.level, leader.levelHeldBackBy) = (10, [Self.address(2)])
+    (leader.level, leader.levelHeldBackBy) = (11, [Self.address(2)])
     let foundProblems = try Self.report([leader, try Self.view(2), try Self.view(3)]).foundProblems
     #expect(foundProblems.map { $0.advice.contains("--hold-level") } == [false])
   }

@@ -8,10 +8,10 @@ import Testing
 
 @Suite("Commands that crash replicas")
 struct CrashedCommandTests {
-  private func cluster(voters: Int = 3, learners: Int = 0, level: UInt8 = FeatureLevel.highest) throws -> (
+  private func cluster(voters: Int = 3, learners: Int = 0) throws -> (
     TrapSimulation, leader: TrapSimulationHost
   ) {
-    let cluster = try TrapSimulation(seed: 1, voters: voters, learners: learners, level: level)
+    let cluster = try TrapSimulation(seed: 1, voters: voters, learners: learners)
     try cluster.run(until: "the cluster starts") { cluster.isSettled }
     return (cluster, try #require(cluster.leader))
   }
@@ -179,15 +179,6 @@ struct CrashedCommandTests {
     cluster.poisons[1] = nil
     try cluster.decide(.retry, about: crashed)
     try cluster.run(until: "all members catch up") { cluster.isSettled }
-  }
-
-  @Test("below its feature level, nothing is decided, and a fixed build applies the command")
-  func olderLevel() throws {
-    let (cluster, leader) = try cluster(voters: 1, level: FeatureLevel.ofSkippedCommands - 1)
-    cluster.propose(.everywhere, at: leader)
-    try cluster.run(until: "the node crashes again and again") { cluster.trapCount == 3 }
-    leader.build = .fixed
-    try expectItems([1], in: cluster)
   }
 
   @Test("a state machine with its own files is never skipped without an operator")

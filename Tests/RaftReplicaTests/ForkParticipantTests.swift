@@ -19,14 +19,13 @@ private struct Node {
   /// The effects so far, except for the reminders of the next turn, which have run.
   var effects: [ForkParticipant.Effect] = []
 
-  init(
-    _ number: Int, silentFor ticks: UInt64 = 1_000, split: Split? = nil, level: UInt8 = FeatureLevel.highest
-  ) throws {
+  init(_ number: Int, silentFor ticks: UInt64 = 1_000, split: Split? = nil) throws {
     var policy = SitePolicy()
     (policy.designatedSite, policy.split) = ("west", split)
     let (member, ids) = (Self.members[number - 1], Self.members.map(\.id))
     let configuration = try Configuration(
-      members: Self.members, voters: Array(ids.prefix(3)), learners: Array(ids.suffix(3)), level: level
+      members: Self.members, voters: Array(ids.prefix(3)), learners: Array(ids.suffix(3)),
+      level: FeatureLevel.highest
     ).with(policy)
     var state = RecoveredState<Bytes>.founding(configuration)
     state.commitIndex = LogIndex(1)
@@ -142,8 +141,8 @@ struct ForkParticipantTests {
   }
 
   /// Returns the fork that a sealed node campaigns for.
-  private func campaign(at now: UInt64, level: UInt8 = FeatureLevel.highest) throws -> Fork {
-    var node = try Node(4, level: level)
+  private func campaign(at now: UInt64) throws -> Fork {
+    var node = try Node(4)
     node.meet(ForkStanding(.inviting, after: [], Node.fork), at: "n5")
     node.view.now = now
     node.input { $0.receive(.campaign(after: .zero), from: NodeID(5), $1) }
@@ -159,9 +158,10 @@ struct ForkParticipantTests {
     #expect(try ForkStanding(decoding: standing.encoded()) == standing)
   }
 
-  @Test("below level 12, a failover has the ID and the bytes that version 0.9 knows")
+  @Test("a stored fork without a nonce keeps its ID and its bytes")
   func formerIdentity() throws {
-    let fork = try campaign(at: 1, level: 11)
+    var fork = try campaign(at: 1)
+    fork.nonce = 0
     #expect(fork.child == fork.provisionalChild)
     #expect(ForkStanding(.sealed, after: [], fork).encoded().starts(with: [1, 1]))
   }

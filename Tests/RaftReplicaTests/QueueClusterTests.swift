@@ -210,20 +210,6 @@ struct QueueClusterTests {
     }
   }
 
-  @Test("below feature level 12, the leader proposes nothing that version 0.9 can't read")
-  func heldLevel() async throws {
-    var options = ReplicaOptions()
-    options.heldLevel = 11
-    try await TestCluster.run(Depot(), options: options) { cluster in
-      let broker = Self.deliver(in: cluster)
-      try await cluster[0].propose(Depot.Post(texts: ["a"]))
-      try await cluster[0].propose(Depot.Hold(numbers: 0..<1, milliseconds: 0))
-      let last = await cluster[0].status().lastIndex
-      try await cluster.advance(by: .seconds(3))
-      #expect(await cluster[0].status().lastIndex == last && broker.calls == 0)
-    }
-  }
-
   @Test("a machine gains both in a rolling upgrade")
   func upgrade() async throws {
     try await TestCluster.search(RemindingShop(), upgradingFrom: PlainShop(), seeds: 1...1) { cluster in

@@ -20,18 +20,19 @@ struct ServedLevelTests {
     return network
   }
 
-  @Test("needs only a majority, precedes every write, and goes no higher", arguments: [1, 5, 10] as [UInt8])
+  @Test(
+    "needs only a majority, precedes every write, and goes no higher", arguments: [1, 5, 10, 11] as [UInt8])
   func majority(level: UInt8) throws {
     var network = try survivors(at: level)
     let tickets = (0..<2).map { network.add(1, at: $0) }
     try network.run(ticks: 400) { $0 != 2 && $1 != 2 }
     #expect(Set((0..<2).map { network.ending(tickets[$0], at: $0) }) == ["1", "2"])
-    #expect((0..<2).map { network.drivers[$0].status.level } == [11, 11])
+    #expect((0..<2).map { network.drivers[$0].status.level } == [12, 12])
     var current = level
     let entries = try #require(network.stores[0].recover()).entries
     for entry in entries {
       if case .configuration(let configuration) = entry.content { current = configuration.level }
-      if case .payload = entry.content, !entry.mayAskForCheck { #expect(current == 11) }
+      if case .payload = entry.content, !entry.mayAskForCheck { #expect(current == 12) }
     }
   }
 
@@ -55,13 +56,13 @@ struct ServedLevelTests {
     #expect(reads.allSatisfy { actions.contains(.answer($0)) })
   }
 
-  @Test("can't be prevented by an option", arguments: [0, 10] as [UInt8])
+  @Test("can't be prevented by an option", arguments: [0, 11] as [UInt8])
   func hold(level: UInt8) {
     var options = ReplicaOptions()
     options.heldLevel = level
     let error = #expect(throws: ReplicaOptionsError.self) { try options.validated() }
     #expect(error?.faults.first?.hasPrefix("heldLevel is \(level), but") == true)
-    #expect(error?.description.contains("finalize the upgrade on version 0.9") == true)
+    #expect(error?.description.contains("finalize the upgrade on version 0.10") == true)
   }
 }
 
@@ -90,13 +91,13 @@ struct OutdatedPeerTests {
       Ledger(), at: addresses[position], peers: peers, store: .folder(path(position)), options: .steady)
   }
 
-  /// Runs `body` while the last member answers handshakes at level 10.
+  /// Runs `body` while the last member answers handshakes at level 11.
   private func besideOldPeer(_ body: () async throws -> Void) async throws {
     let transport = DispatchTransport(loop: EventLoop(), seed: 1)
     let endpoint = try Endpoint(addresses[2])
     let identity = LocalIdentity(
       node: NodeID(3), boot: 1, cluster: ClusterID(9), address: addresses[2], founders: [], store: .durable,
-      level: 10)
+      level: 11)
     try transport.loop.run {
       transport.setIdentity(identity)
       return Result { try transport.listen(on: endpoint) }
@@ -118,7 +119,7 @@ struct OutdatedPeerTests {
     let before = try contents(of: path(0))
     try await besideOldPeer {
       let error = await #expect(throws: OutdatedPeerError.self) { try await start(0) }
-      #expect(error?.description.hasPrefix("\(addresses[2]) announces feature level 10") == true)
+      #expect(error?.description.hasPrefix("\(addresses[2]) announces feature level 11") == true)
     }
     #expect(try contents(of: path(0)) == before)
 
@@ -133,9 +134,9 @@ struct OutdatedPeerTests {
       await replicas[0].stop()
       replicas[0] = try await start(0)
       let refusal = await replicas[0].events.first { if case .refused = $0 { true } else { false } }
-      #expect(refusal?.description.contains("announces feature level 10") == true)
+      #expect(refusal?.description.contains("announces feature level 11") == true)
       #expect(try await replicas[0].propose(.add("returned")) == 3)
-      #expect(await replicas[0].status().level == 11)
+      #expect(await replicas[0].status().level == 12)
     }
     for replica in replicas { await replica.stop() }
   }

@@ -171,11 +171,11 @@ struct StateCheckTests {
   @Test(
     "the level rises only after a check that began once all members supported it, and not while they differ")
   func level() throws {
-    var cluster = try CheckedNetwork { $0.featureLevel = 11 }
+    var cluster = try CheckedNetwork { $0.featureLevel = 12 }
     let roles = try cluster.roles
     try cluster.check()
     for position in roles {
-      try cluster.restart(position, reading: 12)
+      try cluster.restart(position, reading: 13)
       guard position != roles[2] else { break }
       try cluster.run(100)
     }
@@ -184,10 +184,10 @@ struct StateCheckTests {
     try cluster.plant(at: roles[2])
     try cluster.run(300)
     #expect(cluster.withdrawn == [roles[2]])
-    #expect(cluster.network.drivers.map(\.status.level) == [11, 11, 11])
+    #expect(cluster.network.drivers.map(\.status.level) == [12, 12, 12])
     try cluster.repair(roles[2], from: roles[0])
     try cluster.run(100)
-    #expect(cluster.network.drivers.map(\.status.level) == [12, 12, 12])
+    #expect(cluster.network.drivers.map(\.status.level) == [13, 13, 13])
   }
 
   @Test("a new leader doesn't raise the level on the strength of its predecessor's check")

@@ -88,22 +88,4 @@ struct TableRolloutTests {
     }
     #expect(error?.description.contains("Weights.names can't be a table: a key must be") == true)
   }
-
-  @Test("a database that can't become a folder yet is refused in the library's words", .realTime)
-  func advice() async throws {
-    let folder = try TemporaryDirectory()
-    defer { folder.remove() }
-    var options = ReplicaOptions.steady
-    options.heldLevel = 11
-    let replicas = try await startCluster(of: 2) { [options] in
-      try await Replica.start(
-        Prices(), at: $0, peers: $1, store: .database("\(folder.path)/\($0)"), options: options)
-    }
-    for replica in replicas { await replica.stop(timeout: .milliseconds(100)) }
-    let address = replicas[0].address
-    let error = await #expect(throws: StoreError.self) {
-      try await Replica.start(Prices(), at: address, store: .folder("\(folder.path)/\(address)"))
-    }
-    #expect(error?.description.contains("start it with store: .database until") == true)
-  }
 }

@@ -58,19 +58,17 @@ final class TrapSimulation: @unchecked Sendable {
   private(set) var refused: Set<Int> = []
   private(set) var repairCount = 0
 
-  init(
-    seed: UInt64, voters: Int, learners: Int = 0, level: UInt8 = FeatureLevel.highest, bug: PlantedBug? = nil
-  ) throws {
+  init(seed: UInt64, voters: Int, learners: Int = 0, bug: PlantedBug? = nil) throws {
     (random, self.bug) = (RandomSource(seed: seed), bug)
     hosts = (0..<voters + learners).map(TrapSimulationHost.init)
-    (options.checks, options.featureLevel) = (StateCheckOptions(), level)
+    options.checks = StateCheckOptions()
     options.raft.heartbeatTicks = 10
     (options.raft.electionTimeoutTicksMin, options.raft.electionTimeoutTicksMax) = (30, 60)
     if seed % 3 == 0 { (options.snapshotEntries, options.retainedEntries) = (8, 4) }
     founding = .founding(
       try Configuration(
         members: hosts.map(\.member), voters: hosts.prefix(voters).map(\.member.id),
-        learners: hosts.dropFirst(voters).map(\.member.id), level: level))
+        learners: hosts.dropFirst(voters).map(\.member.id), level: FeatureLevel.highest))
     for host in hosts { try host.store.found(founding) }
   }
 

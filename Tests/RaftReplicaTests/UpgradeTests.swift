@@ -11,7 +11,7 @@ struct UpgradeTests {
 
   private func old() -> ReplicaOptions {
     var options = ReplicaOptions()
-    options.featureLevel = 11
+    options.featureLevel = 12
     return options
   }
 
@@ -28,17 +28,17 @@ struct UpgradeTests {
         _ = network.add(1, at: other)
       }
       try network.run(ticks: 10)
-      try network.restart(position, reading: 12)
+      try network.restart(position, reading: 13)
       try network.run(ticks: 400)
       let leader = try #require(network.drivers.firstIndex { $0.node.isLeader })
-      let ticket = network.add(10, at: position, level: 12)
+      let ticket = network.add(10, at: position, level: 13)
       try network.run(ticks: 20)
       let isReady = done == 2
       let ending = try #require(network.ending(ticket, at: position))
       #expect(ending.hasPrefix("not executed: some members run a version") != isReady, "\(ending)")
       if isReady { sum += 10 }
       let status = network.drivers[position].status
-      #expect(status.level == (isReady ? 12 : 11))
+      #expect(status.level == (isReady ? 13 : 12))
       #expect(status.levelHeldBackBy.count == (isReady ? 0 : 2 - done))
       #expect(network.drivers[leader].node.isLeader)
     }
@@ -55,23 +55,23 @@ struct UpgradeTests {
     var network = try DriverNetwork(3, options: old())
     _ = try network.elect()
     for position in 0..<3 {
-      try network.restart(position, reading: 12)
+      try network.restart(position, reading: 13)
       try network.run(ticks: 300)
     }
     let leader = try #require(network.drivers.firstIndex { $0.node.isLeader })
     let other = (leader + 1) % 3
-    #expect(network.drivers[leader].status.level == 12)
+    #expect(network.drivers[leader].status.level == 13)
     let applied = network.drivers[other].applier.machine.value
-    _ = network.add(7, at: leader, level: 12)
+    _ = network.add(7, at: leader, level: 13)
     try network.run(ticks: 20)
-    try network.restart(other, reading: 11)
+    try network.restart(other, reading: 12)
     try network.run(ticks: 100)
     let found = network.drivers[other].failure
     let failure = try #require(found)
-    #expect("\(failure)".contains("the cluster is at feature level 12, and this version reads level 11"))
+    #expect("\(failure)".contains("the cluster is at feature level 13, and this version reads level 12"))
     #expect(network.drivers[other].applier.machine.value == applied)
     #expect(network.drivers[leader].status.levelHeldBackBy == [])
-    try network.restart(other, reading: 12)
+    try network.restart(other, reading: 13)
     try network.run(ticks: 300)
     #expect(network.drivers[other].failure == nil)
     #expect(network.drivers[other].applier.machine.value == applied + 7)

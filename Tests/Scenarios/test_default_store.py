@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from harness.cluster import Cluster, Node, eventually, free_ports
 from harness.place import Place
-from harness.releases import PREVIOUS, build_release
+from harness.releases import PREVIOUS, WRITER_OF_OLD_LEVELS, build_release
 from test_disasters import await_problem, lose, problems, recover, run
 from test_failing_over import insist
 from test_sites import add_node
@@ -284,78 +284,39 @@ def test_a_first_node_finds_the_cluster_that_it_had_in_memory(raftnode: Path) ->
         assert (get(first, "color"), first.status()["store"]) == ("blue", "log")
 
 
-@pytest.mark.parametrize("keeps_files", [True, False])
-def test_below_level_12_a_node_stays_in_memory(raftnode: Path, keeps_files: bool) -> None:
-    with Cluster(raftnode, store="memory", environment={"RAFTNODE_HOLD_LEVEL": "11"}) as cluster:
+@pytest.mark.heavy
+def test_a_node_beside_an_in_memory_cluster_of_0_9_stops_and_can_go_back(raftnode: Path) -> None:
+    old = build_release(WRITER_OF_OLD_LEVELS)
+    with Cluster(old, store=None, arguments=["--volume", "data"]) as cluster:
+        node = cluster.nodes[0]
+        put(node, "color", "blue")
+        assert node.stop() == 0
+        node.start(raftnode)
+        assert node.await_end() == 76 and "announces feature level 11" in node.log
+        assert not list(node.volume.glob("**/VOLUME"))
+        node.start(old)
+        assert (get(node, "color"), node.status()["store"]) == ("blue", "memory")
+
+
+@pytest.mark.heavy
+def test_an_upgrade_makes_the_in_memory_nodes_of_the_previous_release_durable(raftnode: Path) -> None:
+    with Cluster(build_release(PREVIOUS), store="memory") as cluster:
         first = cluster.nodes[0]
         put(first, "color", "blue")
         for node in cluster.nodes:
             choose_store(node, None)
-            node.environment.clear()
-            assert node.stop() == 0
-            if not keeps_files:
-                shutil.rmtree(node.volume)
-            node.start()
-            node.await_ready()
-            eventually("all vote", cluster.is_settled)
-            assert (node.status()["store"], list(node.volume.glob("**/VOLUME"))) == ("memory", [])
-            if node is first:
-                assert "a restart makes it durable" in run(first, "status").stdout
-        assert "Restart" in await_problem(first, "not_durable")
-        for node in cluster.nodes:
+            node.executable = raftnode
             restart(cluster, node)
         eventually("status finds no problem", lambda: not problems(first))
         cluster.kill()
         cluster.start()
-        assert get(first, "color") == "blue"
+        assert [(get(node, "color"), node.status()["store"]) for node in cluster.nodes] == [("blue", "log")] * 3
 
 
-@pytest.mark.heavy
-def test_a_node_that_replaces_one_of_the_previous_release_can_go_back(raftnode: Path) -> None:
-    old = build_release(PREVIOUS)
-    with Cluster(old, store=None, arguments=["--volume", "data"]) as cluster:
-        node = cluster.nodes[0]
-        put(node, "color", "blue")
-        for executable in raftnode, old:
-            node.executable = executable
-            restart(cluster, node)
-            assert (get(node, "color"), node.status()["store"]) == ("blue", "memory")
-
-
-def test_a_held_level_keeps_the_way_back(raftnode: Path) -> None:
-    with Cluster(raftnode, 1, store=None, arguments=["--hold-level", "11"]) as cluster:
-        (node,) = cluster.nodes
-        assert (node.status()["store"], node.stop()) == ("memory", 0)
-        assert "--store log needs feature level 12" in refusal(node, "--store", "log")
-    with Cluster(raftnode, arguments=["--hold-level", "11"]) as cluster:
-        node = cluster.nodes[0]
-        assert node.stop() == 0
-        node.arguments = ["--store", "log"]
-        assert "feature level 12" in refusal(node)
-
-
-@pytest.mark.parametrize("held", [0, 2])
-def test_a_new_cluster_with_one_held_node_stays_in_memory(raftnode: Path, held: int) -> None:
-    with Cluster(raftnode, store=None, starts=False) as cluster:
-        # The lowest address bootstraps.
-        sorted(cluster.nodes, key=lambda node: node.address)[held].arguments += ["--hold-level", "11"]
-        cluster.start()
-        eventually("all vote", cluster.is_settled)
-        assert [(node.status()["store"], node.status()["level"]) for node in cluster.nodes] == [("memory", 11)] * 3
-
-
-def test_a_new_cluster_with_a_held_database_waits_for_other_stores(raftnode: Path) -> None:
-    with Cluster(raftnode, 2, store=None, starts=False) as cluster:
-        held, other = cluster.nodes
-        held.arguments += ["--store", "database", "--hold-level", "11"]
-        for node in cluster.nodes:
-            node.start()
-        eventually("one says why", lambda: "--hold-level to all" in str(held.status()["join_obstacle"]))
-        eventually("the other too", lambda: "--store database" in str(other.status()["join_obstacle"]))
-        assert other.stop() == 0
-        other.start(extra=["--store", "database"])
-        other.await_ready()
-        assert other.status()["level"] == 11
+def test_a_held_level_keeps_the_default_store(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store=None, arguments=["--hold-level", "12"]) as cluster:
+        status = cluster.nodes[0].status()
+        assert (status["store"], status["level"]) == ("log", 12)
 
 
 def test_backups_restores_and_recoveries_work(raftnode: Path, tmp_path: Path) -> None:
@@ -391,15 +352,13 @@ def test_backups_restores_and_recoveries_work(raftnode: Path, tmp_path: Path) ->
             first.kill()
 
 
-def test_a_held_level_keeps_a_restored_database(raftnode: Path, tmp_path: Path) -> None:
-    with Cluster(raftnode, 1, arguments=["--hold-level", "11"]) as cluster:
+def test_a_restored_database_gets_the_default_store(raftnode: Path, tmp_path: Path) -> None:
+    with Cluster(raftnode, 1) as cluster:
         (node,) = cluster.nodes
         put(node, "color", "blue")
         insist(node, "snapshot", "save", tmp_path / "saved")
         lose(node)
         insist(node, "snapshot", "restore", tmp_path / "saved", "--volume", node.volume)
-        choose_store(node, None)
-        assert "add --store database" in refusal(node)
         node.arguments = []
         node.start()
         assert (get(node, "color"), node.status()["store"]) == ("blue", "log")

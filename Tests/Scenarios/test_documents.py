@@ -4,7 +4,7 @@ import json
 
 import pytest
 from harness.clients import framed
-from harness.cluster import Cluster, eventually
+from harness.cluster import Cluster
 from harness.shell import Shell
 
 DOCUMENT = '{"pool":{"size":5,"ratio":1.10},"hosts":[],"id":12345678901234567890123}'
@@ -114,12 +114,3 @@ def test_an_import_replays_the_edits_in_an_append_only_file(raftnode, tmp_path):
         shell.run("raftnode import appendonly.aof")
         output = shell.run("for key in app n text; do raftnode get $key; done")
         assert output.split() == [DOCUMENT.replace(":5", ":6"), "1", '"a"']
-
-
-def test_a_cluster_that_is_held_at_level_11_refuses_edits(raftnode):
-    with Cluster(raftnode, 1, store="memory", arguments=["--hold-level", "11"]) as own:
-        with own.nodes[0].redis() as redis, own.nodes[0].json() as client:
-            eventually("the node serves", lambda: not code(client.ask({"type": "put", "key": "d", "value": {"a": 1}})))
-            assert b"upgrade" in redis.call("JSON.SET", "d", "a", 2).text
-            assert "upgrade" in client.ask({"type": "merge", "key": "d", "value": {"a": 2}})["error"]["message"]
-            assert redis.insist("JSON.GET", "d", "a").text == b"1"

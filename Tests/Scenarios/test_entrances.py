@@ -114,12 +114,11 @@ def test_subscribers_on_the_unix_socket_that_stop_reading_are_shed(raftnode):
         node.await_ready()
 
 
-def test_documents_can_be_withheld_before_rules_may_name_them(raftnode):
-    with Cluster(raftnode, 1, store="memory", arguments=["--hold-level", "11"]) as cluster:
+def test_a_rule_for_strings_withholds_documents(raftnode):
+    with Cluster(raftnode, 1, store="memory") as cluster:
         with cluster.nodes[0].redis() as admin, cluster.nodes[0].redis() as client:
             admin.insist("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@read")
             client.insist("AUTH", "app", "secret")
             client.insist("JSON.GET", "a")
-            assert b"upgrade them first" in admin.call("ACL", "SETUSER", "app", "-@json").text
             admin.insist("ACL", "SETUSER", "app", "-@string")
             assert client.call("JSON.GET", "a").text.startswith(b"NOPERM")

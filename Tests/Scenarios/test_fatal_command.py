@@ -11,6 +11,7 @@ import pytest
 from harness.cluster import Cluster, eventually
 from harness.load import Load
 from harness.place import Place
+from harness.releases import WRITER_OF_OLD_LEVELS, build_release
 from test_sites import add_node
 
 # Plants a trap in an unchanged executable: scripts compute digests with OpenSSL.
@@ -30,8 +31,6 @@ int EVP_Digest(void *text, size_t count, void *digest, void *size, void *kind, v
 """
 SCRIPT = "redis.call('set', 'app:half', 1) return redis.sha1hex('fatal')"
 ADVICE = re.compile(r"while it applied revision (\d+) \((.*?)\).*ONE node only: raftnode (.*)")
-# Below level 12, nodes can't decide, and crash at each start.
-HELD = ["--hold-level", "11"]
 
 
 @pytest.fixture
@@ -41,10 +40,16 @@ def trapping(tmp_path):
     return {"LD_PRELOAD": str(library), "SWIFT_BACKTRACE": "enable=no"}
 
 
-def end(cluster):
-    """Sends the command, and restarts nodes as a service manager would. Returns the first one that gives advice."""
+def end(cluster, raftnode):
+    """Sends the command to an old cluster, and upgrades it. Returns the first node that gives advice.
+
+    Nodes can't skip an entry from below level 12, so they crash whenever they are restarted."""
     with cluster.nodes[0].redis(seconds=1) as client, suppress(OSError):
         client.call("EVAL", SCRIPT, 0)
+    eventually("a node crashes", lambda: not all(node.is_running for node in cluster.nodes))
+    cluster.kill()
+    for node in cluster.nodes:
+        node.start(raftnode)
 
     def advisor():
         for node in cluster.nodes:
@@ -159,11 +164,12 @@ def test_kills_need_the_operator_and_restores_honor_the_skip(raftnode, trapping)
         assert ": 1 key," in place.run("export", cluster.folder / "dump.rdb", status=1).stdout
 
 
+@pytest.mark.heavy
 def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
-    with Cluster(raftnode, 3, arguments=HELD, environment=trapping) as cluster:
+    with Cluster(build_release(WRITER_OF_OLD_LEVELS), 3, environment=trapping) as cluster:
         with Load(cluster) as load:
             load.await_writes(20)
-            survivor = end(cluster)
+            survivor = end(cluster, raftnode)
         revision, name, command = ADVICE.search(survivor.log).groups()
         assert name.startswith("EVAL")
         checked = run(raftnode, "check", survivor.volume).stdout
@@ -240,9 +246,10 @@ def test_cutting_applied_writes_needs_an_override(raftnode, trapping):
             assert client.insist("DBSIZE").text == b"0"
 
 
+@pytest.mark.heavy
 def test_a_mended_version_applies_the_command(raftnode, trapping):
-    with Cluster(raftnode, 1, arguments=HELD, environment=trapping) as cluster:
-        node = end(cluster)
+    with Cluster(build_release(WRITER_OF_OLD_LEVELS), 1, environment=trapping) as cluster:
+        node = end(cluster, raftnode)
         del node.environment["LD_PRELOAD"]
         cluster.start()
         assert "there is nothing to recover" in node.log

@@ -8,10 +8,10 @@ from harness.shell import Shell
 
 
 @contextmanager
-def with_admin(raftnode, directory, *arguments):
+def with_admin(raftnode, directory):
     """A node with the admin `root`, as whom the shell logs in."""
     with (
-        Cluster(raftnode, 1, arguments=arguments) as cluster,
+        Cluster(raftnode, 1) as cluster,
         Shell(raftnode, directory, [cluster.nodes[0].port]) as shell,
     ):
         shell.run("echo secret | raftnode user add root --role admin")
@@ -77,32 +77,12 @@ def test_a_namespace_that_loses_its_last_owner_opens_only_if_told_to(single, los
     assert without_login(node, "SELECT", "shop") == b"+OK\r\n"
 
 
-def test_a_held_level_keeps_the_last_owner(raftnode, tmp_path):
-    with with_admin(raftnode, tmp_path, "--hold-level", "11") as (node, shell):
-        shell.run("echo old | raftnode user add app --role owner --namespace shop")
-        for loss in LOSSES_OF_OWNER:
-            assert "last owner" in shell.run(f"! ({loss.format(port=node.port)}) 2>&1")
-        shell.run("raftnode user remove default && raftnode user remove app")
-        set_user(node, "default", "on")
-        shell.run("echo old | raftnode user add app --role owner --namespace shop")
-        (node.folder / "cluster.conf").write_text("user remove app\n")
-        node.stop()
-        node.start(extra=["--provision", "cluster.conf"])
-        eventually("the file is refused", lambda: "last owner" in node.log)
-        restart(node)
-        assert may(node, "old", "PING")
-
-
-def test_scripts_without_a_login_run_through_an_upgrade_and_then_reach_no_owner(raftnode, tmp_path):
-    script = "redis.call('SELECT', 'shop') return redis.call('GET', 'card')"
-    with with_admin(raftnode, tmp_path, "--hold-level", "11") as (node, shell):
-        shell.run("echo old | raftnode user add app --role owner --namespace shop")
-        assert may(node, "old", "SET", "card", "4711")
-        assert without_login(node, "EVAL", "return 1", 0) == b":1\r\n"
-        del node.arguments[-2:]
-        restart(node)
-        eventually("the level has risen", lambda: b"NOPERM" in without_login(node, "EVAL", script, 0))
-        assert without_login(node, "EVAL", "return 1", 0) == b":1\r\n"
+def test_scripts_without_a_login_reach_no_owner(single):
+    node, shell = single
+    shell.run("echo old | raftnode user add app --role owner --namespace shop")
+    assert may(node, "old", "SET", "card", "4711")
+    assert b"NOPERM" in without_login(node, "EVAL", "redis.call('SELECT', 'shop') return redis.call('GET', 'card')", 0)
+    assert without_login(node, "EVAL", "return 1", 0) == b":1\r\n"
 
 
 @pytest.mark.parametrize("first", ["write", "read", "owner"])

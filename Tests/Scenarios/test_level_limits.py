@@ -12,7 +12,7 @@ from harness.clients import RedisClient, Word
 from harness.cluster import Cluster, eventually
 
 SETTINGS = {"proto-max-bulk-len": "4MiB", "reply-limit": "16MiB", "work-memory-limit": "32MiB"}
-LEVELS = pytest.mark.parametrize("level", [11, None], ids=["level 11", "newest"])
+LEVELS = pytest.mark.parametrize("level", [12, None], ids=["level 12", "newest"])
 
 
 @contextmanager

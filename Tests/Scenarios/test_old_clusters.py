@@ -18,7 +18,7 @@ from recording.files import answers
 
 VERSIONS = list(COMMITS)
 # Clients are served from this level on. Only the raise to it needs no more than a majority.
-LOWEST_LEVEL = 11
+LOWEST_LEVEL = 12
 STORE_FAILED = 74
 
 

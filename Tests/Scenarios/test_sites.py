@@ -156,7 +156,7 @@ def test_the_only_member_may_take_a_site(raftnode):
     [
         (["--site", "us west"], "--site is 'us west'; it must be"),
         (["--site", ""], "--site is ''"),
-        (["--hold-level", "10"], "finalize the upgrade on version 0.9"),
+        (["--hold-level", "11"], "finalize the upgrade on version 0.10"),
         (["--join", ""], "--join must name"),
     ],
 )

@@ -43,14 +43,6 @@ def test_open_items_of_the_checklist_are_no_problems(raftnode: Path) -> None:
         ]
 
 
-def test_the_checklist_names_no_store_that_a_held_level_refuses(raftnode: Path) -> None:
-    with Cluster(raftnode, 1, store=None, arguments=["--hold-level", "11"]) as cluster:
-        checklist = healthy_status(raftnode, cluster.await_leader().address)["checklist"]
-        assert [item for item in checklist if "--store" in item] == [
-            "finalize the upgrade, and then use --store log or database"
-        ]
-
-
 def test_the_page_while_the_majority_dies(raftnode: Path) -> None:
     with Cluster(raftnode) as cluster, Browser() as browser:
         first = cluster.await_leader()

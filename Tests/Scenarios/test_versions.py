@@ -111,11 +111,7 @@ def test_history_still_reads_the_log_archive(raftnode, tmp_path):
             assert "NAMESPACE" in shell.run(f"raftnode history k {arguments}")
 
 
-def test_a_cluster_below_level_12_refuses_the_setting_and_still_resets(raftnode, tmp_path):
-    with (
-        Cluster(raftnode, 1, store="memory", arguments=["--hold-level", "11"]) as cluster,
-        Shell(raftnode, tmp_path, [cluster.nodes[0].port]) as shell,
-    ):
-        assert "not_supported_yet" in shell.run("! raftnode config set keep-versions 5 -n app")
-        shell.run("raftnode config set work-limit 1s -n app; raftnode config reset -n app")
-        shell.run("raftnode config reset keep-versions -n app")
+def test_a_reset_takes_settings_that_the_namespace_lacks(single):
+    _, shell = single
+    shell.run("raftnode config set work-limit 1s -n app; raftnode config reset -n app")
+    shell.run("raftnode config reset keep-versions -n app")

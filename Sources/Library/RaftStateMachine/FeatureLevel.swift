@@ -6,7 +6,7 @@
 /// features proposed. This allows upgrading a cluster one node at a time. A node that is too old for its log
 /// stops before it reaches an entry that it can't read.
 ///
-/// A replica applies the entries of every level, but serves requests only from level 11. If its cluster is below that,
+/// A replica applies the entries of every level, but serves requests only from level 12. If its cluster is below that,
 /// the leader raises the level first, for which a majority is enough.
 ///
 /// Counter-example to ignoring unreadable entries: an old node skips an operation, and from then on answers from a
@@ -16,23 +16,12 @@ public enum FeatureLevel {
   public static let lowest: UInt8 = 1
   /// The lowest level at which a replica serves requests, and the lowest that its peers may announce. Lower levels matter
   /// only where entries are applied and files are opened.
-  @inlinable package static var lowestServed: UInt8 { 11 }
+  @inlinable package static var lowestServed: UInt8 { 12 }
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
   /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 merged request groups and
   /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
   /// idempotency keys. Level 10 is that of version 0.8, level 11 that of 0.9, level 12 that of 0.10, and level 13 that of 0.11.
   public static let highest: UInt8 = 13
-
-  /// The level from which members may have the store `log`.
-  package static var ofLogStore: UInt8 { 12 }
-  /// The level from which the terms of a new in-memory cluster follow the calendar.
-  package static var ofDatedBootstraps: UInt8 { 12 }
-  /// The level from which each failover makes a cluster with an ID of its own.
-  package static var ofForkNonces: UInt8 { 12 }
-  /// The level from which a leader runs timers, and delivers the events of outboxes.
-  package static var ofQueues: UInt8 { 12 }
-  /// The level from which the outcomes in the sessions of a program's own state machine are neither compared nor close a session.
-  package static var ofUncomparedOutcomes: UInt8 { 12 }
 }
 
 // The levels that applying an entry or opening a file has to know. `Rules` has those of single commands.
@@ -73,4 +62,12 @@ extension FeatureLevel {
   @inlinable package static var ofSkippedCommands: UInt8 { 12 }
   /// The level from which a command may have an idempotency key.
   @inlinable package static var ofIdempotencyKeys: UInt8 { 9 }
+  /// The level from which the outcomes in the sessions of a program's own state machine are neither compared nor close a session.
+  package static var ofUncomparedOutcomes: UInt8 { 12 }
+  /// The level from which an end marker precedes the first backup of a log archive.
+  package static var ofEarlyEndMarkers: UInt8 { 12 }
+
+  /// Returns whether the cluster can skip a command in an entry of a level. A node may replay an entry of any level, and
+  /// must not wait for a decision about one that can't be skipped.
+  package static func canSkipCommands(at level: UInt8) -> Bool { level >= ofSkippedCommands }
 }

@@ -13,6 +13,9 @@ public struct SnapshotWriter: Sendable {
   package var countsChunks = true
   /// The cluster's level, which every reader supports.
   package var level = FeatureLevel.highest
+  /// Whether the initial rows of a table stay among the fields. The digest of a state depends on that, and must be the
+  /// same in every version that applies an entry of this level.
+  package var keepsInitialRowsInFields: Bool { level < FeatureLevel.ofSeparateRows }
 
   /// Creates a writer that writes to `outlet`, or to memory if that is nil.
   package init(to outlet: SnapshotSink? = nil) { self.outlet = outlet }

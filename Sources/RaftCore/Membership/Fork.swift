@@ -14,7 +14,7 @@ package struct Fork: Hashable, Sendable {
   /// The cluster's time at the election, in milliseconds since 1970.
   package var time: UInt64 = 0
   /// That leader's random number, which tells a failover from a drill of the same site. It is 0 in a split, whose ID does that,
-  /// below feature level 12, and until a node knows which attempt has committed.
+  /// in forks from before feature level 12, and until a node knows which attempt has committed.
   package var nonce: UInt64 = 0
 
   /// The number of forks that a cluster remembers. It can't fence an older ancestor.

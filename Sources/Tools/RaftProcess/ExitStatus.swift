@@ -33,7 +33,7 @@ package enum ExitStatus: Int32, CaseIterable {
     case .refused:
       "a node rejected the request, or stopped without leaving its cluster; lock: the lock was lost"
     case .tooOld:
-      "this version is too old for the node's data, or for its cluster: install the version that the other nodes run; or a peer runs below feature level 11"
+      "this version is too old for the node's data, or for its cluster: install the version that the other nodes run; or a peer runs below feature level 12"
     case .removed: "the node was removed from its cluster"
     }
   }

@@ -34,8 +34,6 @@ actor ProvisionReconciler {
 
   /// The changes that the cluster needs to match the file.
   private struct Changes {
-    /// The users before the changes.
-    var table = UserTable()
     var users: [UserChange] = []
     var settings: [SettingChange] = []
     var namespaces: [NamespaceSettingChange] = []
@@ -130,7 +128,6 @@ actor ProvisionReconciler {
         return plan.outcome
       }
       if plan.appliesUsers {
-        if let error = plan.changes.table.refusal(of: plan.users) { throw error }
         if !plan.users.isEmpty, try await !cluster.make(.users(plan.users)) { continue }
         (usersAppliedTo, isStarting, late) = (node.cluster, false, [])
         await afterUsers()
@@ -276,7 +273,7 @@ actor ProvisionReconciler {
   private func userChanges(_ consistency: ReadConsistency) async throws -> Changes {
     var changes = Changes()
     let table = try await users(consistency)
-    (changes.table, changes.isOpen) = (table, table.isDefaultUnrestricted)
+    changes.isOpen = table.isDefaultUnrestricted
     // This is read last, because a split closes a namespace before it removes its users. The file would bring those back.
     let claims = try await figures(consistency).claims
     for user in file.users {

@@ -10,8 +10,6 @@ import RaftTransport
 /// beside data that may be its own.
 struct NodePlacement {
   let plan: NodeLaunchConfiguration
-  /// The plan to go on with if the node's cluster is in memory, and may still be downgraded; nil if the node has no such choice.
-  let inMemory: NodeLaunchConfiguration?
 
   init(_ options: NodeCommandOptions) throws(UsageError) {
     var plan = try NodeLaunchConfiguration(options)
@@ -20,18 +18,7 @@ struct NodePlacement {
     }
     let volume = VolumeSurvey(at: plan.settings.volume.path)
     if let refusal = Self.refusal(of: volume, plan.settings) { throw UsageError(refusal) }
-    guard !plan.settings.isStoreChosen, volume?.isEmpty != false else {
-      (self.plan, inMemory) = (plan, nil)
-      return
-    }
-    guard plan.settings.replica.announcedLevel < FeatureLevel.ofLogStore else {
-      (self.plan, inMemory) = (plan, try? NodeLaunchConfiguration(options, defaultStore: .memory))
-      return
-    }
-    do { self.plan = try NodeLaunchConfiguration(options, defaultStore: .memory) } catch {
-      throw UsageError("\(error); while --hold-level keeps the way back, the default store is memory")
-    }
-    inMemory = nil
+    self.plan = plan
   }
 
   /// Returns the node's directory within the given one; nil if that is its directory itself.
@@ -68,8 +55,7 @@ struct NodePlacement {
     }
     guard let volume else { return nil }
     // The database may be larger than the memory, so only an explicit --store log converts one that a node has used.
-    let isUndecided = volume.isRestored && settings.replica.announcedLevel >= FeatureLevel.ofLogStore
-    if volume.hasDatabase, settings.store == .memory || !settings.isStoreChosen && !isUndecided {
+    if volume.hasDatabase, settings.store == .memory || !settings.isStoreChosen && !volume.isRestored {
       return
         "--volume \(volume.path) holds the data of a disk-backed node; add --store database, or use another directory"
     }

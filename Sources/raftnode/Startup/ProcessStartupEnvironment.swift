@@ -17,7 +17,6 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   /// What the startup has done about the next run.
   enum Outcome {
     case unused
-    case staysInMemory
     case running
     case restored
     case failed(any Error)
@@ -49,12 +48,10 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   }
 
   /// Moves the files of a committed restore into place, and returns the decision for this start.
-  func prepare(mayStayInMemory: Bool, beside redisFiles: RedisFilesInVolume?) throws(StoreError)
-    -> NodeStartup
-  {
+  func prepare(beside redisFiles: RedisFilesInVolume?) throws(StoreError) -> NodeStartup {
     var options = NodeStartup.Options(
       isDurable: plan.settings.store != .memory, peers: plan.peers.map(\.description))
-    (options.address, options.mayStayInMemory) = (plan.address.description, mayStayInMemory)
+    options.address = plan.address.description
     if source == nil, !plan.settings.startsEmpty { options.foreignData = redisFiles?.problem }
     options.awaitsMembers =
       plan.peers.isEmpty && plan.settings.replica.joinAddresses.isEmpty
@@ -73,13 +70,15 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
     return NodeStartup(options, in: directory)
   }
 
-  /// Commits a restore, or removes the files of a node that stays in memory. Call this after the replica has stopped.
+  /// Removes the node's files if it has entered no cluster. Call this after the replica has stopped.
+  func removeEmptyVolume() {
+    writes.sync { VolumeSurvey(at: staging.volume)?.removeIfEmpty() }
+    if staging.volume != plan.givenVolume { rmdir(staging.volume) }
+  }
+
+  /// Commits a restore. Call this after the replica has stopped.
   func finish() -> Outcome {
     let outcome = outcomeQueue.sync { self.outcome }
-    if case .staysInMemory = outcome {
-      writes.sync { VolumeSurvey(at: staging.volume)?.removeIfEmpty() }
-      if staging.volume != plan.givenVolume { rmdir(staging.volume) }
-    }
     guard case .restored = outcome else { return outcome }
     do { try writes.sync { try staging.commit() } } catch { return .failed(error) }
     logger.notice(
@@ -99,7 +98,6 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
       outcomeQueue.sync { outcome = .running }
       writes.async { [self] in answer(makeDraft()) }
     case .restartRestored: outcomeQueue.sync { outcome = .restored }
-    case .restartInMemory: outcomeQueue.sync { outcome = .staysInMemory }
     case .removeMemberFile: writes.async { [plan] in unlink(plan.memberFile) }
     // A node that has stopped serving must not end for a full disk, because its data is still to be saved.
     case .saveFirstNode(let record):

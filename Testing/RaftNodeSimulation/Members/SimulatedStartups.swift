@@ -73,7 +73,7 @@ final class SimulatedStartups {
     case .markUnlisted(let isUnlisted): directories[host].isUnlisted = isUnlisted
     case .notice(let text), .warning(let text): timeline.note("node \(host): \(text)")
     case .saveFirstNode(let record): directories[host].firstNode = record
-    case .findSourceCluster, .discardDraft, .bootstrap, .stop, .admit, .raise, .clear, .restartInMemory,
+    case .findSourceCluster, .discardDraft, .bootstrap, .stop, .admit, .raise, .clear,
       .removeMemberFile, .yieldToClaim:
       break
     }

@@ -42,7 +42,7 @@ tests:
   - name: nodes that name no cluster still have alerts
     interval: 1m
     input_series:
-      - {series: 'raftnode_build_info{job="raftnode",instance="a",version="0.9.0"}', values: 1x9}
+      - {series: 'raftnode_build_info{job="raftnode",instance="a",version="1"}', values: 1x9}
       - {series: 'raftnode_has_leader{job="raftnode",instance="a"}', values: 0x9}
     alert_rule_test:
       - eval_time: 5m

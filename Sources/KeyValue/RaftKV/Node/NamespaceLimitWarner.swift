@@ -47,7 +47,7 @@ final class NamespaceLimitWarner: @unchecked Sendable {
     return unlimited >= max(spare - spare / 5, capacity / 50) ? spare : nil
   }
 
-  /// - Parameter isReserved: Whether the limits reserve their room, which they don't below feature level 12.
+  /// - Parameter isReserved: Whether the limits reserve their room, which they don't if they exceed the capacity.
   static func problem(
     ofUnlimitedAmong rows: [NamespaceUsageReporter.Row], spareBytes: Int, isReserved: Bool, at address: String
   ) -> Problem? {

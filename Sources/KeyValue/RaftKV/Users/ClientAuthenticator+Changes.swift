@@ -40,7 +40,7 @@ extension ClientAuthenticator {
           user.note(rules: rules, by: login.user, at: source.level())
           let staysAnonymous = login.isAnonymous && user.hasNoPassword
           let change = UserChange(name: name, expected: former.generation, user: user)
-          propose([change], to: users, as: login) { [self] result in
+          propose([change], as: login) { [self] result in
             switch result {
             case .success(let version?): handler(.success(staysAnonymous ? 0 : version))
             case .success(nil) where attempts > 1:
@@ -69,7 +69,7 @@ extension ClientAuthenticator {
         changes.append(UserChange(name: name, expected: user.generation, user: nil))
       }
       guard !changes.isEmpty else { return handler(.success(0)) }
-      propose(changes, to: users, as: login) { [self] result in
+      propose(changes, as: login) { [self] result in
         switch result {
         case .success(_?): handler(.success(changes.count))
         case .success(nil) where attempts > 1:
@@ -97,10 +97,9 @@ extension ClientAuthenticator {
 
   /// Proposes changes. The result is their generation, or nil if a user has changed in the meantime.
   private func propose(
-    _ changes: [UserChange], to users: UserTable, as login: Login,
+    _ changes: [UserChange], as login: Login,
     then handler: @escaping (Result<UInt64?, UserTableError>) -> Void
   ) {
-    if let error = users.refusal(of: changes) { return handler(.failure(.refused(error.text))) }
     source?.propose(login.marking(.users(changes))) { result in
       switch result {
       case .success(.made(let version, _)): handler(.success(version))

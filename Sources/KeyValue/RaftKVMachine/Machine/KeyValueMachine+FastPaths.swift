@@ -56,10 +56,8 @@ package final class KeyValueFastPaths: MachineFastPaths {
     if machine.notable.last?.revision ?? 0 > revision {
       notable = machine.notable.filter { [revision] in $0.revision > revision }
     }
-    if latestUsers.identity !== machine.users.identity
-      || latestUsers.isBelowLimitedDefault == machine.keyspace.rules.limitsDefault
-    {
-      (latestUsers, userChanges) = (machine.usersForNodes, userChanges + 1)
+    if latestUsers.identity !== machine.users.identity {
+      (latestUsers, userChanges) = (machine.users, userChanges + 1)
     }
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
     hasGarbage =

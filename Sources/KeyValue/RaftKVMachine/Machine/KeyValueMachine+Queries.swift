@@ -84,7 +84,7 @@ extension KeyValueMachine {
       return .changed(isWhole ? keyspace.messages.remembered(from: first) : nil, through: revision)
     case .position: return .position(revision)
     case .figures: return .figures(keyspace.figures)
-    case .users: return .users(usersForNodes)
+    case .users: return .users(users)
     case .backups: return .backups(backups)
     case .run, .by: return ask(query, isBrief: false)
     }

@@ -28,9 +28,6 @@ extension KeyValueMachine {
     }
   }
 
-  /// The users by which a node checks requests before it proposes them.
-  var usersForNodes: UserTable { keyspace.rules.limitsDefault ? users : users.belowLimitedDefault }
-
   /// Applies the parts of a command that its user has the permission to run.
   mutating func perform(_ command: KeyValueCommand, by login: Login) -> KeyValueOutcome {
     // Time passes regardless of permissions.

@@ -43,8 +43,6 @@ public struct UserTable: Sendable {
   package private(set) var ownedNamespaces: [Bytes] = []
   /// The namespaces that have lost their last owner, in the same order. They stay closed to clients without a login.
   private(set) var ownerlessNamespaces: [Bytes] = []
-  /// Whether this is a copy for a node whose log doesn't limit `default` yet. See ``belowLimitedDefault``.
-  private(set) var isBelowLimitedDefault = false
 
   /// Creates the initial table, in which no user has been changed.
   package init() {}
@@ -154,29 +152,6 @@ public struct UserTable: Sendable {
       guestEntry = Entry(user, permissions)
     }
     isOpen = isDefaultUnrestricted && guestEntry == nil
-  }
-
-  /// The table by which a node checks requests below ``FeatureLevel/ofLimitedDefault``. Its log can't record that a namespace
-  /// stays closed, so the node proposes no change that would open one.
-  var belowLimitedDefault: UserTable {
-    var table = self
-    table.isBelowLimitedDefault = true
-    return table
-  }
-
-  /// Returns the error for changes that would open a namespace to clients without a login; nil if a node may propose them.
-  package func refusal(of changes: [UserChange]) -> CommandError? {
-    guard isBelowLimitedDefault else { return nil }
-    var changed = self
-    for change in changes { _ = changed.replace(change, at: 1) }
-    changed.noteDefault()
-    guard let guest = changed.guestEntry?.userPermissions,
-      let name = namespaces(losingOwnersIn: changed).first(where: { guest.allows(namespace: $0) })
-    else { return nil }
-    return CommandError(
-      "ERR namespace \(name.quotedName) would lose its last owner, which below feature level \(FeatureLevel.ofLimitedDefault) opens it "
-        + "to clients without a login; switch the owner off instead, or first finalize the upgrade, or remove the user default"
-    )
   }
 
   /// A namespace that `default` owns isn't closed to it, so that one doesn't count.

@@ -41,9 +41,6 @@ struct ClusterBootstrap: Sendable {
   let peerAddresses: [String]
   /// Those among them that the node's options name.
   let contacts: [String]
-  /// Whether this node has the store `log`, and the feature level that it announces.
-  private let isLogStore: Bool
-  private let ownLevel: UInt8
   private var peers: [Peer] = []
   /// Whether the node isn't a permanent member of its elastic cluster, and so only joins.
   private let isExtra: Bool
@@ -75,10 +72,9 @@ struct ClusterBootstrap: Sendable {
   init(
     own: Member, peers: [String], note: MemoryNodeSavedMembership? = nil, mustJoin: Bool = false,
     joining: [String] = [],
-    automation: AutomaticMembershipPolicy = AutomaticMembershipPolicy(), isLogStore: Bool = false,
-    level: UInt8 = FeatureLevel.highest
+    automation: AutomaticMembershipPolicy = AutomaticMembershipPolicy()
   ) {
-    (self.own, joinAddresses, self.isLogStore, ownLevel) = (own, joining, isLogStore, level)
+    (self.own, joinAddresses) = (own, joining)
     isExtra = automation.isExtra(own.address)
     let given = Self.sorted([own.address] + peers)
     let initial = isExtra ? Self.sorted(automation.permanentMembers) : given
@@ -161,19 +157,6 @@ struct ClusterBootstrap: Sendable {
     peers.reduce(version) { min($0, $1.identity.machineVersion) }
   }
 
-  /// An initial member that would keep the new cluster below the level of the store `log`; nil if there is none.
-  private var heldPeer: Peer? {
-    peers.first { founders.contains($0.address) && $0.identity.level < FeatureLevel.ofLogStore }
-  }
-
-  /// The initial members that have the store `log`, although the cluster would start below its level. Version 0.9 couldn't take
-  /// over their directories.
-  private var earlyLogStores: [String] {
-    guard heldPeer != nil || ownLevel < FeatureLevel.ofLogStore else { return [] }
-    let others = peers.filter { founders.contains($0.address) && $0.identity.isLogStore }
-    return (isLogStore ? [own.address] : []) + others.map(\.address)
-  }
-
   /// Returns the next step.
   func decide() -> Decision {
     let members = peers.filter { $0.identity.cluster != nil }
@@ -185,7 +168,6 @@ struct ClusterBootstrap: Sendable {
     }
     guard survivors.isEmpty else { return .wait(for: survivors) }
     guard !isExtra else { return .wait(for: founders) }
-    guard earlyLogStores.isEmpty else { return .wait(for: earlyLogStores) }
     let (missing, initial) = (missing, initialMembers)
     guard missing.isEmpty, own.address == initial.first else { return .wait(for: missing) }
     return .found(
@@ -266,14 +248,6 @@ struct ClusterBootstrap: Sendable {
       return
         "with --elastic, only the nodes in --peers bootstrap a cluster, and \(own.address) is not among them"
     }
-    if isLogStore, let heldPeer {
-      return NodeStatus.obstacleToLogStore(isInMemory: heldPeer.identity.store == .memory)
-    }
-    guard earlyLogStores.isEmpty else {
-      return
-        "the store log of \(TextFormatting.list(earlyLogStores)) needs feature level \(FeatureLevel.ofLogStore): "
-        + "give --hold-level to all initial nodes, or to none"
-    }
     guard !isFresh, let former, let cluster = former.ids.first else { return nil }
     let missing = missing
     guard !missing.isEmpty else { return nil }
@@ -327,9 +301,7 @@ struct BootstrapPeerMessage: ByteCodable, Hashable {
   /// One node decides for all. Otherwise, members whose clocks differ by hours would take each other's terms for implausible.
   mutating func dateTermsIfInMemory(at wallMilliseconds: UInt64) {
     let passed = Revision.milliseconds(until: wallMilliseconds)
-    guard passed > 0, configuration.level >= FeatureLevel.ofDatedBootstraps,
-      configuration.members.allSatisfy({ $0.store == .memory })
-    else { return }
+    guard passed > 0, configuration.members.allSatisfy({ $0.store == .memory }) else { return }
     (cluster, term) = (cluster.markedAsDated, Term(passed))
   }
 }

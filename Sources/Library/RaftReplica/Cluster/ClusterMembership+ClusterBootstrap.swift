@@ -207,7 +207,7 @@ extension ClusterMembership {
     around.beginAgain()
     founding = ClusterBootstrap(
       own: options.member(node, at: address, .memory), peers: around.given, note: file?.note,
-      mustJoin: options.refusesBootstrap, joining: options.joinEndpoints, level: identity.level)
+      mustJoin: options.refusesBootstrap, joining: options.joinEndpoints)
     identify(as: node, in: nil, founding)
     refreshPeers()
     proceedWithBootstrap()

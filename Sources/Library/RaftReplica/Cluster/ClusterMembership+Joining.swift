@@ -26,12 +26,6 @@ extension ClusterMembership {
     let target = members.first { $0.address == leader } ?? members[around.attempts % members.count]
     // If the leader doesn't respond, ask other members as well.
     if around.attempts % 10 == 0 { (around.leaderAddress, around.refusingCluster) = (nil, nil) }
-    // An older leader would take this node for one with a database.
-    if identity.isLogStore, target.identity.level < FeatureLevel.ofLogStore {
-      let reason = NodeStatus.obstacleToLogStore(isInMemory: target.store == .memory)
-      around.joinObstacle = reason
-      return report(.joinWaits(reason: reason))
-    }
     var request = JoinRequest(member: options.member(identity.node, at: address, identity.store))
     request.predecessor = options.predecessor
     send(request, .join, to: target.node)
@@ -155,10 +149,6 @@ extension ClusterMembership {
         newcomer,
         "\(newcomer.address) \(reason): install the version there that the other nodes run, without --hold-level"
       )
-    }
-    if configuration.level < FeatureLevel.ofLogStore, around.hasLogStore(newcomer.id) {
-      let isInMemory = configuration.members.contains { $0.store == .memory }
-      return .wait(reason: NodeStatus.obstacleToLogStore(isInMemory: isInMemory))
     }
     // The newcomer would serve the data in this node's place.
     guard !around.isClaimed else {

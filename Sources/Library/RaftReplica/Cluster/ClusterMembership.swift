@@ -152,7 +152,7 @@ package struct ClusterMembership: Sendable {
       founding = ClusterBootstrap(
         own: options.member(known.node, at: known.address, store), peers: peers, note: file?.note,
         mustJoin: file?.isDamaged == true || options.refusesBootstrap, joining: options.joinEndpoints,
-        automation: options.automation, isLogStore: options.isLogStore, level: options.announcedLevel)
+        automation: options.automation)
     }
     identity = LocalIdentity(
       node: known.node, boot: boot, cluster: isMember ? known.cluster : nil, address: known.address,

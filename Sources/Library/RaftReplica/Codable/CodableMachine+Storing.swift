@@ -10,8 +10,7 @@ extension CodableMachine {
       for (position, slot) in tables.slots.enumerated() where !tables.isDictionary[position] {
         let table = slot.table(in: state)
         guard table.count > 0 else { continue }
-        // A peer may have a release without tables. It ignores a new field, but can't read rows after the fields.
-        if writer.level < FeatureLevel.ofSeparateRows, table.count <= tables.initialCounts[position] {
+        if writer.keepsInitialRowsInFields, table.count <= tables.initialCounts[position] {
           slot.set(
             TableRows(slot.type, marker: try TableSnapshot.marker(holding: table, named: slot.name)),
             in: &fields)

@@ -122,7 +122,7 @@ struct CommandGate: Sendable {
       let isOver =
         index <= applied || index <= commitIndex && node.term(at: index) ?? entry.term != entry.term
         || pending.contains { $0.entry.index <= decided && $0.ends(record) }
-        || index == applied.next && level < FeatureLevel.ofSkippedCommands
+        || index == applied.next && !FeatureLevel.canSkipCommands(at: level)
         || record.cause == .killed && index <= appliedElsewhere
       guard isOver else { continue }
       guard journal?.remove(record) == true else { return false }

@@ -240,7 +240,7 @@ extension DriverCore {
     }
     noteMembers()
     guard !intake.held.isEmpty else { return }
-    // A node of 0.9 forwards writes at any level.
+    // A node of 0.10 forwards writes at level 11 too.
     var hasRoom = node.configuration.level >= FeatureLevel.lowestServed
     for (source, payload) in intake.takeHeld() {
       var payload = payload

@@ -90,7 +90,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
       in: folder, of: identity.node, isFirstProcess: isFirstProcess, applied: applied, machine: Machine.self)
     guard let log = recovered else { return }
     let waiting = (traps?.records ?? []).map(\.position).filter {
-      log.configuration(at: $0.index)?.configuration.level ?? 0 >= FeatureLevel.ofSkippedCommands
+      FeatureLevel.canSkipCommands(at: log.configuration(at: $0.index)?.configuration.level ?? 0)
     }
     applier.witness = CrashingCommandRecorder(
       in: folder, applied: applied, end: log.base.index.advanced(by: log.entries.count), waiting: waiting

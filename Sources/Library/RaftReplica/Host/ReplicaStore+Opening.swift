@@ -61,16 +61,6 @@ extension ReplicaStore {
     if try !store.startsWithoutState() {
       try store.expectState(in: options.path, progress: AppliedPositionRecord.lastEntry)
       var recovered = try store.recover(isSparing: true)
-      // An only member raises the level by itself, and a restored one may begin below it.
-      if let latest = recovered?.configuration(at: LogIndex(.max))?.configuration,
-        latest.level < FeatureLevel.ofLogStore, latest.members.count > 1
-      {
-        let (wanted, present) =
-          Machine.knownBackups == nil ? (".folder", "store: .database") : ("log", "--store database")
-        throw .failed(
-          "the store \(wanted) needs feature level \(FeatureLevel.ofLogStore), and this node's cluster is at level "
-            + "\(latest.level): start it with \(present) until the upgrade is finished")
-      }
       let applier = try Applier.starting(from: blank, &recovered, in: &store)
       let configuration = recovered?.configuration(at: applier.last.index)
       try store.pack { draft throws(StoreError) in

@@ -105,12 +105,8 @@ final class StandbyMonitor {
       for _ in 0..<(try reader.readCount(elementBytes: 16)) {
         figures.append((NodeID(try reader.readUInt64()), try reader.readUInt64()))
       }
-      // A reading of this node's clock, plus the time for which the leader has held it, is earlier than the frame. Version 0.9 has
-      // that only in the health figures, which it sends just before.
-      let health = measurements.health.peer(peer)?.latest.flatMap {
-        $0.echo > 0 ? $0.echo &+ $0.heldNanoseconds : nil
-      }
-      let echo = reader.remaining > 0 ? try reader.readUInt64() : health ?? 0
+      // A reading of this node's clock, plus the time for which the leader has held it, is earlier than the frame.
+      let echo = try reader.readUInt64()
       let sent = echo > 0 && echo <= context.loop.nanoseconds ? echo / 1_000_000 : nil
       for (member, lag) in figures {
         lags.take(lag, of: member, sentAfter: sent, at: context.loop.milliseconds)

@@ -77,7 +77,6 @@ final class StatusReporter {
     status.problems = ownProblems(status)
     status.problems += cluster.problemsOfNewcomers(now: context.loop.milliseconds)
     status.notes = measurements.board.notes
-    if context.options.isMemoryProvisional { status.addAdviceOnProvisionalMemory() }
     return status
   }
 

@@ -65,7 +65,7 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
   /// The port received data that no correct peer sends.
   case violation(from: String, reason: String)
   /// This version can't read what its cluster has committed. The node stops, and a later version can resume
-  /// from there. A node also stops in this way if a peer is too old for it, and their cluster is below feature level 11.
+  /// from there. A node also stops in this way if a peer is too old for it, and their cluster is below feature level 12.
   case tooOld(reason: String)
   /// The log may have lost acknowledged entries at its end. Until the node has caught up, its vote doesn't
   /// count on its own.

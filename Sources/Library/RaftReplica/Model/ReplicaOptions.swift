@@ -74,8 +74,6 @@ public struct ReplicaOptions: Hashable, Sendable {
   package var replayBytesMax = Int.max
   /// The file of an in-memory node that has run at this address. It leads an empty durable node to that node's cluster.
   package var formerMemberFile: String?
-  /// Whether the node is in memory only because the store `log` would have prevented a downgrade.
-  package var isMemoryProvisional = false
   /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
   /// default, nil, means as much as the disks of a majority have room for, and no limit in memory. See ``Replica/isDataFull``.
   public var dataBytesMax: Int?
@@ -138,13 +136,13 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// This option and ``idempotencyKeyBytesMax`` travel with each command, and apply to all keys. Replicas with different
   /// values stay equal, but the lowest values take effect.
   public var idempotencyKeyRetention: ClosedRange<Duration> = .seconds(600) ... .seconds(86_400)
-  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 64 bytes, or as 200 below feature level 12.
+  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 64 bytes.
   /// Their encoded outcomes may take as much again. Default 256 MiB.
   public var idempotencyKeyBytesMax = 256 << 20
   /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
   /// makes it behave like another version, which is meant for upgrade tests.
   public var featureLevel = FeatureLevel.highest
-  /// The ``FeatureLevel`` above which this node keeps its cluster from rising, 11 or more. While the level stays, the
+  /// The ``FeatureLevel`` above which this node keeps its cluster from rising, 12 or more. While the level stays, the
   /// nodes can go back to the release that had it as its highest. The default, nil, holds nothing.
   ///
   /// The node only announces less; it still reads its own highest level. Counter-example to a hold in the log: the

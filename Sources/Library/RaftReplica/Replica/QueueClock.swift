@@ -41,7 +41,7 @@ final class QueueClock: @unchecked Sendable {
 
   private func look<Machine>(at replica: Replica<Machine>) {
     let host = replica.host
-    guard host.leadingTerm != nil, host.membership.committedLevel >= FeatureLevel.ofQueues else { return }
+    guard host.leadingTerm != nil else { return }
     guard !isLooking else { return lookSoon() }
     isLooking = true
     let (now, time) = (replica.loop.milliseconds, replica.proposalTime)
@@ -63,7 +63,7 @@ final class QueueClock: @unchecked Sendable {
   private func propose(on host: ReplicaHost) {
     proposals += 1
     host.write(
-      .command, session: .none, level: FeatureLevel.ofQueues, within: nil, isSurelyReadable: true,
+      .command, session: .none, level: FeatureLevel.lowestServed, within: nil, isSurelyReadable: true,
       command: { $0.writeRaw(command) },
       then: { [self, loop = host.loop] result in
         proposals -= 1

@@ -115,7 +115,7 @@ private struct OutboxDelivery<State: TypedStateMachine, Event: Codable & Sendabl
     let command = OutboxCommand<State>(outbox: name, through: id, countMax: Self.removalsMax)
     let bytes = CodableMachine<State>.Command(AnyTypedCommand(command)).encoded()
     while !Task.isCancelled {
-      let answer = await replica.write(.command, .none, bytes, level: FeatureLevel.ofQueues, within: nil)
+      let answer = await replica.write(.command, .none, bytes, level: FeatureLevel.lowestServed, within: nil)
       // Counter-example to throwing: under overload, the worker starts over, and sends all of its backlog again.
       guard case .success(let outcome) = CodableReplica<State>.outcome(in: answer) else {
         await replica.loop.sleep(milliseconds: Self.pauses.lowerBound)

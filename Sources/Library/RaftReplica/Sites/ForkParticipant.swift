@@ -222,8 +222,8 @@ struct ForkParticipant {
   }
 
   private mutating func campaign(after term: Term, _ view: ForkView) {
-    guard var fork = view.unfinished, let level = view.log?.configuration.level else { return }
-    if !fork.isSplit, level >= FeatureLevel.ofForkNonces {
+    guard var fork = view.unfinished, view.log != nil else { return }
+    if !fork.isSplit {
       fork.nonce = max(RandomSource.mix(view.identity.boot &+ view.now), 1)
     }
     effects.append(.campaign(fork, after: term))

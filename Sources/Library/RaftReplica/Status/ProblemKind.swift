@@ -84,7 +84,6 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case requestsWaiting = "requests_waiting"
   case namespaceWaiting = "namespace_waiting"
   case mixedStores = "mixed_stores"
-  case notDurable = "not_durable"
   case mixedVersions = "mixed_versions"
 
   // The file of --provision

@@ -16,7 +16,7 @@ package struct SplitStatus: Hashable, Sendable {
   package var addresses: [String] = []
   package var cluster: ClusterID?
   package var namespaces: [String] = []
-  /// In the new cluster, whether the old one's data is gone from this node. Version 0.9 doesn't say.
+  /// In the new cluster, whether the old one's data is gone from this node; nil if the node can't erase it.
   package var isErased: Bool?
 
   package init() {}

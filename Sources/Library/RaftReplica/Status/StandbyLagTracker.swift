@@ -15,7 +15,7 @@ struct StandbyLagTracker: Sendable {
   }
 
   private static var samplesMax: Int { 256 }
-  /// The time for which the leader's figure counts as current. A leader of version 0.9 sends only one in each second.
+  /// The time for which the leader's figure counts as current.
   private static var freshMilliseconds: UInt64 { 2_500 }
 
   /// Commit indexes of the past, each with the last time at which it was the cluster's.

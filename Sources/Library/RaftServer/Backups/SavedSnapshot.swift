@@ -173,7 +173,7 @@ package struct SavedSnapshot {
       let span =
         (Machine.knownBackups.map { $0.state(applier.machine.read($0.query)) } ?? applier.backups.current)?
         .storedSpan,
-      applier.level >= FeatureLevel.ofLogStore
+      applier.level >= FeatureLevel.ofEarlyEndMarkers
         || span.cluster == backup.cluster.rawValue && span.stored > span.start
     {
       throw .corrupt(

@@ -7,11 +7,10 @@ extension ClusterReport {
   var checklist: [String] {
     guard asked.clusterID != nil else { return [] }
     let hosts = voters.map { (try? Endpoint($0.address))?.host }
-    let firstStep = newest.level < FeatureLevel.ofLogStore ? "finalize the upgrade, and then " : ""
     let items: [(isOpen: Bool, text: String)] = [
       (voters.count < 3 || voters.count.isMultiple(of: 2), "run three or five voters"),
       (Set(hosts).count < hosts.count, "give each voter its own machine"),
-      (voters.contains { $0.store == .memory }, firstStep + "use --store log or database"),
+      (voters.contains { $0.store == .memory }, "use --store log or database"),
       (views.contains { $0.isSynced == false }, "leave out --no-sync"),
       (views.contains { $0.isEncrypted == false }, "give all nodes a --key"),
       (views.contains { $0.needsLogin == false }, "require a login"),

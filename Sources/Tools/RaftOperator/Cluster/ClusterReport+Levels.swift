@@ -2,7 +2,7 @@ import RaftServer
 
 extension ClusterReport {
   /// The oldest release that reads each level.
-  private static let releases: [(level: UInt8, version: String)] = [(11, "0.9"), (12, "0.10"), (13, "0.11")]
+  private static let releases: [(level: UInt8, version: String)] = [(12, "0.10"), (13, "0.11")]
 
   /// The warning before the last step of an upgrade; empty if a node holds the level, or the level can't rise, or can't
   /// be held.

@@ -108,10 +108,7 @@ struct ConfigCommand: ParsableCommand {
       let settings = try scope.settingsToReset(name)
       let current = try scope.read(from: node)
       let own = current["own"]?.elements ?? []
-      // A cluster below feature level 12 rejects any change of the later settings.
-      let changes = settings.filter { setting in
-        !NamespaceSettings.later.contains(setting) || own.contains { $0.string == setting.name }
-      }.map { ($0, String?.none) }
+      let changes = settings.map { ($0, String?.none) }
       if settings.contains(.keepVersions) {
         try scope.confirm(keeping: 0, after: current, with: confirmation)
       }

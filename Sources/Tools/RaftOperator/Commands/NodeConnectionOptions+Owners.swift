@@ -20,7 +20,7 @@ extension NodeConnectionOptions {
       let reply = try ask(NodeRequest("user", [("action", "whoami")]))
       return reply.fields["data"]?.objects?.first?["owner_of"]?.string
     } catch {
-      // A node of version 0.9 lacks the request. Any other refusal comes again with the next one, in words that fit it.
+      // A refusal comes again with the next request, in words that fit it.
       guard case .refused(let failure) = error, failure.code != "wrong_password" else { throw error }
       return nil
     }

@@ -48,7 +48,7 @@ struct SnapshotDownload {
     return chunk
   }
 
-  /// Lets the node drop the copy. If that fails, as at a node of 0.9, the copy expires after a minute.
+  /// Lets the node drop the copy. If that fails, the copy expires after a minute.
   func release() {
     var request = NodeRequest("snapshot", [("id", id)])
     request.add("release", true)

@@ -19,8 +19,6 @@ extension NodeStartup {
     package var source: Source?
     /// The data of another program in the node's directory, beside which it starts no cluster.
     package var foreignData: Problem?
-    /// Whether the node gives up its default store if that would prevent a downgrade.
-    package var mayStayInMemory = false
 
     package init(isDurable: Bool, peers: [String]) { (self.isDurable, self.peers) = (isDurable, peers) }
 
@@ -73,8 +71,6 @@ extension NodeStartup {
     package var hasBootstrappedAlone = false
     /// Whether the node is the only member.
     package var isAlone = false
-    /// Whether an in-memory cluster below the level of the store `log` doesn't admit the node.
-    package var isMemoryRequired = false
     /// The address of a node that has dialed this one as a member of another cluster.
     package var claimant: String?
 
@@ -93,8 +89,6 @@ extension NodeStartup {
     case discardDraft
     /// Stop the empty replica, and start one on the draft.
     case restartRestored
-    /// Stop the empty replica, and start one in memory.
-    case restartInMemory
     case removeMemberFile
     /// Serve nobody from now on.
     case yieldToClaim

@@ -98,13 +98,6 @@ package struct NodeStartup {
       wait(for: options.foreignData.map { ($0, true) })
       if options.awaitsMembers, obstacle == nil { steps.append(.notice(Self.awaitsMembers)) }
     }
-    if case .empty = phase, options.mayStayInMemory, cluster.isMemoryRequired {
-      phase = .stopped
-      steps += [
-        .notice("this node stays in memory, so that its cluster can still be downgraded"), .restartInMemory,
-      ]
-      return
-    }
     if case .drafted = phase, cluster.isBootstrapDue {
       phase = .stopped
       return steps.append(.restartRestored)

@@ -62,9 +62,7 @@ package final class NodeStartupRunner: @unchecked Sendable {
     (state.id, state.hasBootstrappedAlone) = (status.clusterID, replica.hasBootstrappedAlone)
     (state.isBootstrapDue, state.isInitialMember) = (replica.isBootstrapDeferred, replica.isInitialMember)
     state.isSuccessor = status.leaderAddress == nil ? nil : status.clusterID?.isSuccessor(in: status.term)
-    (state.isAlone, state.isMemoryRequired) = (
-      status.members.count == 1, status.joinObstacle == NodeStatus.obstacleInMemory
-    )
+    state.isAlone = status.members.count == 1
     state.voters = status.members.filter(\.isVoter).map(\.address)
     return state
   }
@@ -74,7 +72,7 @@ package final class NodeStartupRunner: @unchecked Sendable {
     case .bootstrap: replica.resumeBootstrap()
     case .restartRestored: replica.stopInsteadOfBootstrap()
     case .yieldToClaim: replica.yieldToClaim()
-    case .stop, .restartInMemory: replica.stop(within: nil) {}
+    case .stop: replica.stop(within: nil) {}
     case .admit(let addresses): replica.permitJoiningIfLeader(at: addresses)
     case .finishRestore: replica.releaseReadiness(from: NodeStartup.hold)
     case .raise(let problem, let milliseconds): replica.raise(problem, for: milliseconds)
