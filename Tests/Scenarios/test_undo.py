@@ -223,7 +223,7 @@ def test_an_incomplete_undo_fails(place: Place, client: RedisClient) -> None:
     undo = undoing(place, "--command", "flushall")
     assert "incomplete for 1 key" in place.run(*undo, "-n", "default", "--json", status=1).stderr
     assert "undone: 0 keys" in place.run(*undo, "--match", "admins", status=1).stdout
-    assert "incomplete" not in place.run(*undo, "--strict", "--match", "free").stderr
+    assert "incomplete" not in place.run(*undo, "--match", "free").stderr
 
 
 def test_a_script_that_takes_names_from_a_flushed_key_is_reported(place: Place, client: RedisClient) -> None:

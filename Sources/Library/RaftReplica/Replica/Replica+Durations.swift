@@ -10,12 +10,6 @@ extension Replica {
     try await ready(within: timeout.wholeMilliseconds)
   }
 
-  /// Changes the cluster's members, like ``changeMembers(_:within:)``.
-  public func changeMembers(_ changes: [ConfigurationChange], timeout: Duration) async throws(MembershipError)
-  {
-    try await changeMembers(changes, within: timeout.wholeMilliseconds)
-  }
-
   /// Stops the replica like ``stop()``, but waits at most `timeout` for pending requests and the next leader.
   ///
   /// If a command or query still runs a second after that, the call returns without it. The directory then stays locked until

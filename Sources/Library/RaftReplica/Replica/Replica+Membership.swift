@@ -7,11 +7,12 @@ extension Replica {
   ///
   /// - Parameters:
   ///   - changes: The changes to make.
-  ///   - milliseconds: The timeout; defaults to the one in the options.
+  ///   - timeout: The timeout; defaults to the one in the options.
   /// - Throws: ``MembershipError``.
   public func changeMembers(
-    _ changes: [ConfigurationChange], within milliseconds: UInt64? = nil
+    _ changes: [ConfigurationChange], timeout: Duration? = nil
   ) async throws(MembershipError) {
+    let milliseconds = timeout?.wholeMilliseconds
     try await call { [host] done in
       let ticket = host.members.changeMembers(changes, within: milliseconds, then: done)
       return { host.cancel(ticket) }
@@ -113,9 +114,9 @@ extension Replica {
     onLoop { host.members.departingMember(named: name) }
   }
 
-  /// Changes the cluster's members, like ``changeMembers(_:within:)``. Call this on ``loop``, which also runs
+  /// Changes the cluster's members, like ``changeMembers(_:timeout:)``. Call this on ``loop``, which also runs
   /// the handler.
-  public func changeMembers(
+  package func changeMembers(
     _ changes: [ConfigurationChange], within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, MembershipError>) -> Void
   ) {

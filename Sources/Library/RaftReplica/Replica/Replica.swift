@@ -332,7 +332,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// Runs a command on all replicas, like ``propose(_:timeout:)-(Machine.Command,_)``. Call this on ``loop``, which also
   /// runs the handler.
   @inlinable
-  public func propose(
+  package func propose(
     _ command: Machine.Command, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
   ) {
@@ -404,7 +404,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///   - owner: See ``SessionStamp/owner``.
   ///   - milliseconds: The timeout; defaults to the one in the options.
   ///   - handler: Receives the session's ID or an error.
-  public func openSession(
+  package func openSession(
     for owner: UInt64 = 0, within milliseconds: UInt64?,
     then handler: @escaping (Result<UInt64, ReplicaError>) -> Void
   ) {
@@ -420,7 +420,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Closes a client session. The cluster then forgets it. Call this on ``loop``, which also runs the
   /// handler.
-  public func closeSession(
+  package func closeSession(
     _ id: UInt64, of owner: UInt64 = 0, within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, ReplicaError>) -> Void
   ) {
@@ -436,7 +436,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// A `.stale` read calls the handler before it returns. It holds up the loop, and with it the heartbeats, until the
   /// machine has finished its current command and this query. If either can be slow, use the `async` method.
   @inlinable
-  public func read(
+  package func read(
     _ query: Machine.Query, _ consistency: ReadConsistency, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
   ) {

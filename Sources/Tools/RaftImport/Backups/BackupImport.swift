@@ -18,7 +18,6 @@ struct BackupImport: ParsableArguments {
       valueName: "revisions"),
     transform: BackupImport.revisions)
   var undo: ClosedRange<UInt64>?
-  @Flag(help: "Has no effect, because an incomplete undo always exits with status 1.") var strict = false
   @Flag(
     help:
       "With --undo: take the log archive as it is, even without the latest writes. Keys that others have removed since may come back."
