@@ -62,7 +62,16 @@ package struct LostWrites {
     guard let best = pages.max(by: { ($0.last, start($1)) < ($1.last, start($0)) }) else { return nil }
     (first, self.source) = (best, source)
     guard let survivor, !best.entries.isEmpty else { return }
-    let end = try Page(try source(survivor, 1 << 53, true), of: survivor).shared
+    let end: UInt64
+    do throws(NodeError) {
+      end = try Page(try source(survivor, 1 << 53, true), of: survivor).shared
+    } catch {
+      // A node refuses if its latest fork is a split. After any other error, the command must be repeated while the old data
+      // is still in place.
+      guard case .refused(let failure) = error, failure.code == "waiting" else { throw error }
+      mayHaveKeptWrites = true
+      return
+    }
     guard end > best.shared else { return }
     let rest = try entries(after: LogIndex(best.shared), before: LogIndex(end + 1), at: survivor)
     mayHaveKeptWrites = rest.first?.id.index.rawValue != best.shared + 1
