@@ -62,6 +62,17 @@ struct Restock: TypedCommand {
   func apply(to shop: inout Shop, at context: ApplyContext) {}
 }
 
+struct Bank: TypedStateMachine {
+  static let commands: [any TypedCommand<Self>.Type] = [Deposit.self]
+}
+
+struct Deposit: TypedCommand {
+  static let name = "deposit"
+  var amount: Int
+
+  func apply(to bank: inout Bank, at context: ApplyContext) {}
+}
+
 let plan = SimulationPlan(seed: 1)
 let report = simulation(plan).run()
 
