@@ -6,7 +6,9 @@ extension EndToEnd {
   struct RecordedFileTests {
     @Test(
       "open with all of their data, also that of entries that are only in the log",
-      arguments: ["0.9.0/volume", "0.9.0/snapshot", "0.9.0/backup", "0.9.0/stored-log"])
+      arguments: [
+        "0.10.0/volume", "0.10.0/volume-log", "0.10.0/snapshot", "0.10.0/backup", "0.10.0/stored-log",
+      ])
     func reopen(_ name: String) throws {
       let root = BuiltProduct.packageDirectory.path
       let script = try ChildProcess(
@@ -25,7 +27,8 @@ extension EndToEnd {
         "0.4.0/snapshot", "0.4.0/backup", "0.5.0/volume", "0.5.0/snapshot", "0.5.0/backup",
         "0.5.0/stored-log", "0.6.0/volume", "0.6.0/snapshot", "0.6.0/backup", "0.6.0/stored-log",
         "0.7.0/volume", "0.7.0/snapshot", "0.7.0/backup", "0.7.0/stored-log", "0.8.0/volume",
-        "0.8.0/snapshot", "0.8.0/backup", "0.8.0/stored-log",
+        "0.8.0/snapshot", "0.8.0/backup", "0.8.0/stored-log", "0.9.0/volume", "0.9.0/snapshot",
+        "0.9.0/backup", "0.9.0/stored-log",
       ])
     func reopenEarlier(_ name: String) throws { try reopen(name) }
   }

@@ -23,6 +23,7 @@ from recording import (
     level9,
     level10,
     level11,
+    level12,
     limits,
     reopening,
     sites,
@@ -38,9 +39,10 @@ SCENES = {
     "0.7.0": level9.SCENES,
     "0.8.0": level10.SCENES,
     "0.9.0": level11.SCENES + sites.SCENES,
+    "0.10.0": level12.SCENES + sites.SCENES,
 }
 # The first release that has each kind of file.
-FILES = {"volume": "0.2.0", "snapshot": "0.2.0", "backup": "0.3.0", "stored-log": "0.5.0"}
+FILES = {"volume": "0.2.0", "snapshot": "0.2.0", "backup": "0.3.0", "stored-log": "0.5.0", "volume-log": "0.10.0"}
 # The scenes that need a node below its highest level.
 ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level5.level_4: {"RAFTNODE_FEATURE_LEVEL": "4"},
@@ -51,6 +53,7 @@ ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level10.held_at_level_9: {"RAFTNODE_HOLD_LEVEL": "9"},
     level11.held_at_level_10: {"RAFTNODE_HOLD_LEVEL": "10"},
     level11.adopted_garbage: {"RAFTNODE_HOLD_LEVEL": "10"},
+    level12.held_at_level_11: {"RAFTNODE_HOLD_LEVEL": "11"},
 }
 
 

@@ -48,8 +48,16 @@ struct ReplayTests {
     if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
   }
 
-  @Test("entries of level 11 give the same replies, charges and state", arguments: Recording.all(of: "0.9.0"))
+  @Test(
+    "entries of level 11 give the same replies, charges and state", .long,
+    arguments: Recording.all(of: "0.9.0"))
   func level11(_ recording: Recording) throws {
+    if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
+  }
+
+  @Test(
+    "entries of level 12 give the same replies, charges and state", arguments: Recording.all(of: "0.10.0"))
+  func level12(_ recording: Recording) throws {
     if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
   }
 
@@ -57,7 +65,7 @@ struct ReplayTests {
     "the recordings use every command of their level",
     arguments: [
       ("0.2.0", 1), ("0.3.0", 5), ("0.4.0", 6), ("0.5.0", 7), ("0.6.0", 8), ("0.7.0", 9), ("0.8.0", 10),
-      ("0.9.0", 11),
+      ("0.9.0", 11), ("0.10.0", 12),
     ])
   func coverage(version: String, level: Int) throws {
     var used: Set<String> = []

@@ -15,7 +15,7 @@ OF_CONNECTIONS = set(
     b"""acl auth client cluster command config discard echo exec hello info latency multi namespaces ping psubscribe
     pubsub punsubscribe quit readonly readwrite replicaof reset select slaveof slowlog subscribe time unsubscribe
     unwatch wait watch asking monitor role sentinel ssubscribe sunsubscribe sync replconf waitaof
-    save bgsave lastsave""".split()
+    save bgsave lastsave module""".split()
 )
 DIRECTIONS = re.compile(rb"\s+(@\d )?((any|but-id|shape|fields|sorted|first6|~\d+) )?(send )?((?P<times>\d+) times )?")
 MAY_WAIT = re.compile(rb"b[lrz].*|xread.*")

@@ -11,9 +11,10 @@ from pathlib import Path
 from harness.clients import JSON, Command, RedisClient
 from harness.cluster import Cluster, eventually
 from harness.load import Load
+from harness.releases import is_since
 
 from . import large
-from .files import answers, commands, pack
+from .files import answers, commands, keep_versions, pack, write_documents
 from .level5 import BACKUP_PLACE
 from .level7 import await_stored_log
 
@@ -63,12 +64,19 @@ def record(version: str, executable: Path, path: Path) -> None:
             eventually("the level has risen", lambda: cluster.nodes[0].status()["level"] >= 5)
         with load_of(version, cluster) as load:
             expected = {"replies": add_large_values(cluster) if version != "0.2.0" else {}}
+            if has_documents := is_since(version, "0.10.0"):
+                keep_versions(cluster.await_leader())
+                write_documents(cluster.await_leader(), 1)
             load.await_writes(20)
             for node in cluster.nodes:
                 node.stop()
                 node.start()
                 node.await_ready()
             load.await_writes(20)
+            if has_documents:
+                questions = write_documents(cluster.await_leader(), 2)
+                with cluster.await_leader().redis() as client:
+                    expected["replies"] |= answers(client, questions)
             expected |= back_up(version, cluster, load) if version != "0.2.0" else {}
             load.await_writes(20)
             leader = cluster.nodes.index(cluster.await_leader())

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import shutil
 import subprocess
 import tarfile
 from pathlib import Path
@@ -38,6 +39,17 @@ LEVEL_6_READS = """GEOPOS places a; HPEXPIRETIME hash FIELDS 2 f1 f2; STRLEN lar
 LEVEL_11_READS = """SELECT 2; GET moved; SELECT gone; EXISTS s; SELECT shop; SCARD deleted; config get maxmemory
     AUTH shop secret; FUNCTION LIST WITHCODE; KEYS *; GET own"""
 
+# What version 0.10 has added. No key with versions ends up deleted, because a node drops those after 30 days.
+LEVEL_12_WRITES = """SELECT 0; JSON.SET document# $ {"n":1.50,"list":[#],"s":"é"}; JSON.ARRAPPEND document1 list #
+    XADD jobs #-1 f v; XGROUP CREATE jobs g# 0; XREADGROUP GROUP g# c STREAMS jobs >; XNACK jobs g# FAIL IDS 1 #-1
+    XCFGSET jobs IDMP-MAXSIZE 7; SELECT 3; SET setting a#; APPEND setting b; DEL again; SET again #
+    SET timed # EX 3000000000; JSON.MERGE config $ {"pool":{"size":#},"of#":true}; JSON.NUMINCRBY config pool.size 10
+    HSET hash f #; SET erased secret#; SET erased public#"""
+LEVEL_12_READS = """SELECT 0; JSON.GET document1; JSON.GET document2 $.list[*]; JSON.TYPE document1 $.*
+    XPENDING jobs g1; XPENDING jobs g2; SELECT 3; JSON.GET config; MGET setting again erased; SELECT 0"""
+VERSIONED_KEYS = ("older", "setting", "again", "timed", "config", "hash", "erased")
+LOGIN = {"type": "login", "user": "app", "password": "secret"}
+
 
 def commands(text: str) -> list[str]:
     return [line.strip() for line in text.replace(";", "\n").splitlines()]
@@ -62,6 +74,32 @@ def write(node: Node, number: int) -> None:
                 "seq": 1,
             }
         )
+
+
+def keep_versions(node: Node) -> None:
+    """Lets database 3 keep versions, among them one of a value from before the setting."""
+    with node.redis() as redis, node.json() as client:
+        redis.pipeline([["SELECT", 3], ["SET", "older", 1]])
+        client.insist({"type": "config", "namespace": "3", "value": {"keep-versions": "5", "maxmemory": "10mb"}})
+
+
+def write_documents(node: Node, number: int) -> list[str]:
+    """Changes documents and keys with versions, and returns the questions about them."""
+    with node.redis() as redis, administrator(node) as client:
+        redis.call("AUTH", "app", "secret")
+        for command in commands(LEVEL_12_WRITES.replace("#", str(number))):
+            redis.insist(*command.split())
+        moment = client.insist({"type": "erase_versions", "namespace": "3", "key": "erased"})["revision"]
+        client.insist({"type": "put_path", "namespace": "3", "key": "config", "path": "pool.size", "value": 0})
+        client.insist({"type": "revert", "namespace": "3", "key": "config", "to": moment})
+        client.insist({"type": "put", "namespace": "3", "key": "setting", "value": [number]})
+    requests: list[JSON] = [
+        *({"type": "history", "key": key} for key in VERSIONED_KEYS),
+        {"type": "get_at", "key": "setting", "at": moment},
+        {"type": "diff", "prefix": "", "from": moment},
+        {"type": "get_path", "key": "config", "path": "$.pool"},
+    ]
+    return [*commands(LEVEL_12_READS), *(json.dumps({**request, "namespace": "3"}) for request in requests)]
 
 
 def split_off(node: Node) -> None:
@@ -93,6 +131,8 @@ def add_owners(node: Node) -> None:
 
 
 def answers(client: RedisClient, questions: list[str]) -> dict[str, str]:
+    """Asks Redis commands, and requests of the JSON protocol, whose revision is left out because it advances."""
+
     def brief(reply: bytes) -> str:
         return (
             reply.decode("latin-1")
@@ -100,15 +140,21 @@ def answers(client: RedisClient, questions: list[str]) -> dict[str, str]:
             else f"SHA-256 {hashlib.sha256(reply).hexdigest()}"
         )
 
-    return {
-        question: brief(client.call(*question.split()).raw) for question in questions
-    }
+    def answer(question: str) -> str:
+        if not question.startswith("{"):
+            return brief(client.call(*question.split()).raw)
+        with JSONClient(client.socket.getpeername()[1]) as reader:
+            reader.ask(LOGIN)
+            reply = reader.ask(json.loads(question))
+        return json.dumps(reply.get("data", reply))
+
+    return {question: answer(question) for question in questions}
 
 
 def administrator(node: Node) -> JSONClient:
     """Returns a client that may copy the data. The login fails where there are no users, and isn't needed there."""
     client = node.json()
-    client.ask({"type": "login", "user": "app", "password": "secret"})
+    client.ask(LOGIN)
     return client
 
 
@@ -134,14 +180,24 @@ def expectation(archive: Path) -> Path:
     return archive.with_name(archive.name.replace(".tar.gz", ".json"))
 
 
-def record(executable: Path, kind: str, path: Path) -> None:
-    """Writes a `volume`, a `snapshot`, a `backup`, or a backup with a `stored-log`.
+def cluster_for(executable: Path, kind: str, *options: str, starts: bool = True) -> Cluster:
+    """The node that writes or opens a kind of file. The store `log` would name its directory after its address."""
+    if kind == "volume-log":
+        return Cluster(executable, 1, store="log", arguments=["--volume", "data", *options], starts=starts)
+    return Cluster(executable, 1, arguments=options, starts=starts)
 
-    The first and the last have entries that are only in their log.
+
+def record(executable: Path, kind: str, path: Path) -> None:
+    """Writes a `volume`, a `volume-log` of that store, a `snapshot`, a `backup`, or a backup with a `stored-log`.
+
+    The volumes and the last have entries that are only in their log.
     """
-    with Cluster(executable, 1) as cluster:
+    with cluster_for(executable, kind) as cluster:
         node = cluster.nodes[0]
         write(node, 1)
+        if has_documents := node.status().get("level", 0) >= 12:
+            keep_versions(node)
+            write_documents(node, 1)
         if has_owners := node.status().get("level", 0) >= 11:
             split_off(node)
         node.stop()
@@ -156,6 +212,7 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 "ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all"
             ).is_error
             if has_users:
+                client.insist("AUTH", "app", "secret")
                 client.insist("FUNCTION", "LOAD", LIBRARY)
             else:
                 questions = questions[: questions.index("HGETALL hash")]
@@ -172,14 +229,18 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 questions += [*commands(large.READS), "FCALL told 0"]
             if has_owners:
                 add_owners(node)
+                questions += write_documents(node, 2) if has_documents else []
                 questions += commands(LEVEL_11_READS)
             if kind == "volume":
                 client.call(*many_keys(20_000))
             client.insist("SET", "after", 1)
+        if kind == "volume-log":
+            # With this store, the copy that gives the digest would become the volume's snapshot.
+            node.kill()
+            shutil.copytree(node.volume, node.folder / "crashed")
+            cluster.start()
         expected = observe(node, questions)
-        source = node.folder / {"volume": "data", "snapshot": "saved"}.get(
-            kind, "backups"
-        )
+        source = node.folder / {"volume": "data", "volume-log": "crashed", "snapshot": "saved"}.get(kind, "backups")
         if kind == "snapshot":
             run(
                 executable,

@@ -156,11 +156,11 @@ def scripts(recorder: Recorder) -> None:
 
 def users(recorder: Recorder) -> None:
     recorder.change_users("SETUSER", "app", "on", ">secret", "~p", "~app:*", "%R~shared:*", "&news*", "+@all", "-keys")
+    recorder.client.insist("AUTH", "app", "secret")
     recorder.change_users("SETUSER", "reader", "on", "nopass", "~*", "db=shop", "+@read", "+set")
     recorder.change_users("SETUSER", "admin", "on", ">secret", "~*", "&*", "+@all")
     recorder.change_users("SETUSER", "gone", "off")
     recorder.change_users("DELUSER", "gone")
-    recorder.client.insist("AUTH", "app", "secret")
     recorder.each("SET app:a 1; GET shared:a; MSET app:b 1 app:c 2; PUBLISH news1 m; RPUSH app:l 2 1; SORT app:l")
     for call in ("'set', 'shared:a', 1", "'get', 'other'", "'keys', '*'", "'publish', 'c', 'm'", "'incr', 'app:a'"):
         recorder.run("EVAL", f"return {{redis.acl_check_cmd({call}), redis.pcall({call})}}", 0)

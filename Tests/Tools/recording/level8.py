@@ -108,6 +108,7 @@ def add_users(recorder: Recorder, rules: str) -> None:
 def lost_rights(recorder: Recorder) -> None:
     """Transactions wait behind a blocking command, while their user loses a right."""
     add_users(recorder, "~* +@all")
+    recorder.client.insist("AUTH", "admin", "secret")
     with recorder.node.redis() as client:
         client.insist("AUTH", "app", "any")
         count = client.send(split("INCR a; BLPOP q 0; MULTI; INCR a; SET b 1; EXEC; INCR c"))

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from harness.clients import JSON, Command, Reply, Word
+from harness.clients import JSON, Command, Reply, Word, encoded
 from harness.cluster import Cluster, Node
 from harness.state import header_length
 
@@ -29,6 +29,8 @@ UNDONE = b"EXECABORT Transaction discarded because of: "
 WORK_PROBE: list[Command] = [["SELECT", "probe"], ["SADD", "p", 0, 1], ["SRANDMEMBER", "p", -16]]
 # A write, so that reads go through the log too.
 LOG_PROBE: list[Command] = [["SELECT", "probe"], ["DEL", "none"]]
+# The machine gives these a reply for each protocol, and a connection shows only one. Scripts pin both.
+TWO_REPLIES = (b"JSON.TYPE", b"JSON.NUMINCRBY", b"JSON.NUMMULTBY", b"JSON.NUMPOWBY")
 
 
 @dataclass
@@ -46,6 +48,8 @@ class Recorder:
         self.namespace: Word = 0
         self.protocol = 3
         self.copies = 0
+        # The entries of another node's log, by index, for those that the followed node has erased.
+        self.inherited: dict[int, bytes] = {}
         self.is_finished = False
         self.connect()
         self.has_collections = not self.client.call("SCARD", "none").is_error
@@ -94,7 +98,7 @@ class Recorder:
             self.collect(lambda _: undone if reply.text.startswith(UNDONE) else (b"O", b"changed"))
             return [reply]
         replies = [item for item, command in zip(reply.items, sent, strict=True) if command[0] != "SELECT"]
-        if not self.collect(lambda _: (b"%d" % self.protocol, b"".join(item.raw for item in replies))):
+        if not self.collect(lambda _: self.record_of(sent, b"".join(item.raw for item in replies))):
             raise RuntimeError(f"no entry holds {sent[1]!r:.200}")
         return replies
 
@@ -102,8 +106,13 @@ class Recorder:
         """Runs one command outside of a transaction, where it has other charges. A read leaves no entry."""
         self.client.insist("SELECT", self.namespace)
         reply = self.client.call(*words)
-        self.collect(lambda _: (b"%d" % self.protocol, reply.raw))
+        # The connection rewrites the error of a namespace that is moving.
+        raw = reply.raw.replace(b"-LOADING not executed", b"-TRYAGAIN not executed") if reply.is_error else reply.raw
+        self.collect(lambda _: self.record_of([words], raw))
         return reply
+
+    def record_of(self, commands: Sequence[Command], replies: bytes) -> tuple[bytes, bytes]:
+        return (b"-", b"") if any(map(has_two_replies, commands)) else (b"%d" % self.protocol, replies)
 
     def configure(self, settings: str, namespace: str | None = None) -> None:
         """Changes settings of the cluster or of a namespace, given as `NAME=VALUE` and separated by spaces."""
@@ -149,6 +158,8 @@ class Recorder:
         for index, content in self.follower.new_entries():
             if index != len(self.entries) + 1:
                 raise RuntimeError(f"entry {index} follows entry {len(self.entries)}")
+            if not any(content[:16]):
+                content = self.inherited[index]
             self.entries.append(entry := Entry(content))
             for operation in operations(content):
                 if operation == OWN:
@@ -210,6 +221,19 @@ class Recorder:
             for mark, text in [(b"E", entry.content), *entry.records, *state]:
                 content += mark + struct.pack("<I", len(text)) + text
         path.write_bytes(gzip.compress(content, mtime=0))
+
+
+def has_two_replies(words: Command) -> bool:
+    return encoded(words[0]).upper() in TWO_REPLIES
+
+
+def bisect(is_refused: Callable[[int], bool], accepted: int, refused: int) -> None:
+    """Closes in on a limit at the recorded node itself, where users or earlier requests decide its place."""
+    if is_refused(accepted) or not is_refused(refused):
+        raise RuntimeError(f"the limit is not between {accepted} and {refused}")
+    while refused - accepted > 1:
+        middle = (accepted + refused) // 2
+        accepted, refused = (accepted, middle) if is_refused(middle) else (middle, refused)
 
 
 def with_mark(record: tuple[bytes, bytes], entry: bytes) -> tuple[bytes, bytes]:

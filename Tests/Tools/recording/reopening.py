@@ -13,12 +13,12 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from harness.clients import RedisClient
-from harness.cluster import Cluster, Node, eventually
+from harness.cluster import Node, eventually
 from harness.dumps import sealed
 from harness.releases import is_since
 from harness.state import contents, is_converting
 
-from .files import administrator, answers, expectation, observe, run
+from .files import administrator, answers, cluster_for, expectation, observe, run
 
 # The tables whose bytes are the same at every level, as in Docs/internals/disk-format.md.
 STABLE_TABLES = {3: "keyCounts", 5: "users", 7: "scripts", 11: "libraries", 12: "functions", 16: "namespaceCode"}
@@ -32,7 +32,7 @@ def inventory_file(archive: Path) -> Path:
 
 @contextmanager
 def opened(executable: Path, archive: Path, *options: str) -> Iterator[Node]:
-    with Cluster(executable, 1, starts=False, arguments=options) as cluster:
+    with cluster_for(executable, archive.name.removesuffix(".tar.gz"), *options, starts=False) as cluster:
         node = cluster.nodes[0]
         subprocess.run(["tar", "-xzf", archive, "-C", node.folder], check=True)
         content = node.folder / "content"

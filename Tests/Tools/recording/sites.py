@@ -57,6 +57,9 @@ def switched_sites(recorder: Recorder) -> None:
         operate(recorder.node, "site", "max-lag", "west", "30s")
         for site in ("west", "main"):
             operate(west, "site", "switch", site)
+            # A node may close its connections while it changes its role.
+            recorder.node.await_ready()
+            recorder.connect()
             recorder.each("INCR n")
         operate(recorder.node, "site", "max-lag", "west", "off")
         operate(recorder.node, "site", "remove", "west", "--yes")
@@ -92,6 +95,7 @@ def split_child(recorder: Recorder) -> None:
         for name, rules in ("stays", "db=1 owner"), ("moves", "db=2 owner"), ("admin", "+@all"):
             recorder.change_users("SETUSER", name, "on", ">secret", "~*", *rules.split())
         operate(recorder.node, *SPLIT, "--user", "admin")
+        recorder.inherited = dict(recorder.follower.new_entries())
         recorder.follow(west)
         recorder.log_in("admin")
         try_namespaces(recorder)
