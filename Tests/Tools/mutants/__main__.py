@@ -34,7 +34,7 @@ def main() -> None:
     survivors = 0
     print("| bug | result | details |\n|---|---|---|", flush=True)
     for bug in selected:
-        result, details = check.verdict(bug)
+        result, details = check.judge(bug)
         survivors += result not in (checks.CAUGHT, checks.EXCUSED)
         print(f"| {bug.number} {bug.title} | {result} | {details} |", flush=True)
     print(f"\n{len(selected)} bugs, {survivors} not caught")

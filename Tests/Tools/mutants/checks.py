@@ -1,4 +1,6 @@
-"""The checks that must catch the bugs. A failure counts only if the same run passes without the bug."""
+"""The checks that must catch the bugs.
+
+A failure counts only if the same run passes without the bug. A timeout never counts: load causes those too."""
 
 import functools
 import math
@@ -18,6 +20,7 @@ from .copying import update_copy
 from .planting import build_program, planted_files
 
 CAUGHT, EXCUSED, SURVIVED = "caught", "not simulated", "NOT CAUGHT"
+TIMED_OUT = "TIMED OUT"
 # A result, and its details.
 Verdict = tuple[str, str]
 
@@ -49,6 +52,10 @@ let package = Package(
 """
 
 
+class Timeout(Exception):
+    """A command hasn't ended in time."""
+
+
 def run(
     *words: object,
     seconds: int | None,
@@ -57,7 +64,7 @@ def run(
     until: bytes | None = None,
     **variables: str,
 ) -> tuple[int | None, str]:
-    """Returns the exit status of a command and its output. The status is None after a timeout, or after `until`."""
+    """Returns the exit status of a command and its output. The status is None after `until`."""
     # Not a pipe: a compiler in another process group could keep it open after the timeout.
     with tempfile.TemporaryFile("w+", errors="replace") as output:
         process = subprocess.Popen(
@@ -70,7 +77,9 @@ def run(
         )
         deadline = time.monotonic() + (seconds or math.inf)
         try:
-            while (status := process.poll()) is None and time.monotonic() < deadline:
+            while (status := process.poll()) is None:
+                if time.monotonic() >= deadline:
+                    raise Timeout(f"{Path(str(words[0])).name} doesn't end within {seconds} s")
                 # A plain read would move the position at which the command writes.
                 if until and until in os.pread(output.fileno(), 1 << 20, 0):
                     break
@@ -99,7 +108,7 @@ def failed_test(copy: Path, *options: str, folder: Path = ROOT, **variables: str
         return None
     if sign := re.search(r"Test .*?(?= recorded an issue)|Fatal error.*", text):
         return sign[0][:100]
-    return "the tests do not end" if status is None else f"status {status}"
+    return f"status {status}"
 
 
 def build_copy(name: str, bugs: list[Bug], *options: str) -> Path:
@@ -128,6 +137,12 @@ class Check(ABC):
     @abstractmethod
     def verdict(self, bug: Bug) -> Verdict: ...
 
+    def judge(self, bug: Bug) -> Verdict:
+        try:
+            return self.verdict(bug)
+        except Timeout as timeout:
+            return TIMED_OUT, str(timeout)
+
 
 class CoreTests(Check):
     """RaftCore's tests, in a package of their own."""
@@ -147,7 +162,8 @@ class CoreTests(Check):
         files = {"Package.swift": CORE_PACKAGE, "Sources/RaftCore/PlantedBug.swift": f"import Foundation\n\n{SWITCH}"}
         for path, text in (planted_files(bugs) | files).items():
             (self.copy / path).write_text(text)
-        subprocess.run(["swift", "build", "--build-tests"], cwd=self.copy, stdout=sys.stderr, check=True)
+        command = ["swift", "build", "--build-system", "native", "--build-tests"]
+        subprocess.run(command, cwd=self.copy, stdout=sys.stderr, check=True)
         insist_on_pass(failed_test(self.copy, folder=self.copy))
 
     def verdict(self, bug: Bug) -> Verdict:
@@ -162,7 +178,7 @@ def search(name: str, *arguments: object) -> tuple[str, str] | None:
     status, text = run(program, *arguments, seconds=SIMULATION_SECONDS, SWIFT_BACKTRACE="enable=no")
     if status == 0:
         return None
-    rules = re.findall(r"^caught by (.*)$", text, re.MULTILINE) or ["a trap" if status else "a run that does not end"]
+    rules = re.findall(r"^caught by (.*)$", text, re.MULTILINE) or ["a trap"]
     places = re.findall(r"^at (.*)$", text, re.MULTILINE) or ["-"]
     return rules[0], places[-1]
 
@@ -214,8 +230,6 @@ class WholeNodes(Check):
         status, text = run(*command, seconds=SEED_SECONDS, PLANTED_BUG=str(number), SWIFT_BACKTRACE="enable=no")
         if status == 0:
             return None
-        if status is None:
-            return f"a run that does not end, at seed {seed}"
         rule = re.search(r"^seed \d+: ([^:\n]*)", text, re.MULTILINE)
         return f"{rule[1] if rule else f'status {status}'}, at seed {seed}"
 
