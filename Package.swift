@@ -34,8 +34,9 @@ let reexports: [Substring: [Substring]] = [
   "RaftReplica": ["RaftStateMachine"],
   "RaftServer": ["RaftStateMachine", "RaftReplica"],
   "RaftKVMachine": ["RaftStateMachine"],
-  "RaftKV": ["RaftKVClient", "RaftKVSupport"],
+  "RaftKV": ["RaftKVClient", "RaftKVExport", "RaftKVSupport"],
   "RaftTesting": ["RaftTestCluster"],
+  "RaftTwin": ["RaftKVModel"],
 ]
 
 func dependencies(_ imports: String) -> [Target.Dependency] {
@@ -52,7 +53,10 @@ func name(_ path: String) -> String {
   return (folder.first?.isLowercase == true ? "raft" : "Raft") + folder
 }
 
-let wholeModule = ["-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode"]
+/// Swift Build fails with these flags, so they are only for Scripts/build.sh, which uses the native build system.
+let wholeModule =
+  Context.environment["RAFTNODE_NATIVE"] == nil
+  ? [] : ["-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode"]
 let optimizedWithAssertions = ["-O", "-assert-config", "Debug"]
 
 /// Returns the settings with which a module saves time in builds and tests.
@@ -100,6 +104,8 @@ func program(_ path: String, _ imports: String) -> Target {
 /// otherwise expanded twice, but an edit compiles the module again.
 let asWhole = SwiftSetting.unsafeFlags(wholeModule, .when(configuration: .debug))
 
+/// Keep a module of tests small: the time for its macros grows with the square of their number.
+///
 /// With `isLarge`, an edit compiles only the files that it affects, because the module would take a minute.
 func tests(_ folder: String, _ imports: String, exclude: [String] = [], isLarge: Bool = false) -> Target {
   .testTarget(
@@ -109,9 +115,14 @@ func tests(_ folder: String, _ imports: String, exclude: [String] = [], isLarge:
 }
 
 /// SwiftPM links all tests into one program. To build fewer, a script lists their folders in `RAFTNODE_TESTS`.
-func isWanted(_ target: Target) -> Bool {
-  guard target.isTest, let folders = Context.environment["RAFTNODE_TESTS"] else { return true }
-  return (folders + " TestSupport").split(separator: " ").contains { target.path == "Tests/" + $0 }
+/// They get the modules of `Tests` that they import.
+func wanted(_ targets: [Target]) -> [Target] {
+  guard let folders = Context.environment["RAFTNODE_TESTS"] else { return targets }
+  var names = Set(folders.split(separator: " ").map { name(String($0)) })
+  for target in targets where names.contains(target.name) {
+    for case .targetItem(let name, _) in target.dependencies { names.insert(name) }
+  }
+  return targets.filter { !$0.isTest || names.contains($0.name) }
 }
 
 /// The entry point with which Scripts/build.sh needs no index. Tests/Runner/XCTMain.swift says why.
@@ -158,7 +169,7 @@ let package = Package(
     dependency("https://github.com/apple/swift-metrics", "2.13.0"),
     dependency("https://github.com/swift-server/swift-service-lifecycle", "2.13.0"),
   ],
-  targets: [
+  targets: wanted([
     // Each target names all modules that it may import, which `ModuleTests` checks. It also names those whose
     // types it gets through others, because SwiftPM only rebuilds a target when a named module changes.
 
@@ -197,14 +208,16 @@ let package = Package(
     ),
     library(
       "Sources/KeyValue/RaftKVSupport",
-      "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL"
-    ),
+      "RaftCore RaftKVMachine RaftDigest RaftJSON RaftText RaftCOpenSSL"),
+    library(
+      "Sources/KeyValue/RaftKVExport",
+      "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftJSON RaftText RaftRDB"),
     library(
       "Sources/KeyValue/RaftKVClient",
       "RaftCore RaftTransport RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText DequeModule"),
     library(
       "Sources/KeyValue/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftKVClient RaftKVSupport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftKVClient RaftKVExport RaftKVSupport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
       embedding: ["HTTP/openapi.yaml"]),
     program(
       "Sources/raftnode",
@@ -235,11 +248,11 @@ let package = Package(
     ),
     library(
       "Sources/Tools/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVClient RaftKVMachine RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVClient RaftKVMachine RaftKVExport RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
     ),
     library(
       "Sources/Tools/RaftImport",
-      "RaftCore RaftStore RaftTransport RaftServer RaftReplica RaftKVClient RaftKVMachine RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftReplica RaftKVClient RaftKVMachine RaftKVExport RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
     ),
     library(
       "Sources/Tools/RaftProvisioning",
@@ -262,7 +275,10 @@ let package = Package(
       "Testing/raftsim",
       "RaftCore RaftServer RaftSystem RaftSimulation RaftTesting RaftNodeSimulation RaftExplorer ArgumentParser"
     ),
-    library("Testing/RaftTwin", "RaftCore RaftStore RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem"),
+    library("Testing/RaftKVModel", "RaftCore RaftStore RaftKVMachine"),
+    library(
+      "Testing/RaftTwin", "RaftCore RaftStore RaftServer RaftKV RaftKVMachine RaftKVModel RaftJSON RaftSystem"
+    ),
     program(
       "Testing/raftfuzz",
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem RaftTwin ArgumentParser"
@@ -297,21 +313,36 @@ let package = Package(
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftChecksum RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
-    tests("RaftReplicaTests", "RaftCore RaftStore RaftTransport RaftReplica RaftJSON RaftTestCluster"),
+    tests("ReplicaSupport", "RaftCore RaftStore RaftTransport RaftReplica RaftTestCluster"),
+    tests(
+      "RaftReplicaTests",
+      "RaftCore RaftStore RaftTransport RaftReplica RaftJSON RaftTestCluster RaftReplicaSupport"),
+    tests(
+      "RaftTypedTests",
+      "RaftCore RaftStore RaftTransport RaftReplica RaftJSON RaftTestCluster RaftReplicaSupport"),
     tests(
       "RaftServerTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTestCluster RaftReplicaTests"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTestCluster RaftReplicaSupport"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle Tracing InMemoryTracing"
     ),
+    tests("KVMachineSupport", "RaftCore RaftStore RaftKVMachine RaftKVSupport"),
+    tests(
+      "RaftKVMachineTests",
+      "RaftCore RaftStore RaftKVMachine RaftJSON RaftText RaftRDB RaftDigest RaftSystem RaftKVModel RaftKVSupport RaftKVMachineSupport",
+      exclude: ["Transcripts"]),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin RaftTesting",
-      isLarge: true),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin RaftTesting RaftKVMachineSupport"
+    ),
+    tests(
+      "RaftKVStoreTests",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftTesting RaftKVMachineSupport"
+    ),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftProvisioning RaftNodeSimulation ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftProvisioning ArgumentParser Logging"
     ),
     tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),
@@ -340,5 +371,5 @@ let package = Package(
       ],
       isLarge: true),
     tests("StyleTests", ""),
-  ].filter(isWanted) + runner
+  ]) + runner
 )

@@ -1,4 +1,5 @@
 import RaftCore
+@_exported import RaftKVModel
 
 /// A source of random numbers that are the same in every run.
 package struct FuzzRandom: RandomNumberGenerator {
@@ -20,13 +21,4 @@ package struct FuzzRandom: RandomNumberGenerator {
   mutating func one<Element>(of first: Element, _ others: Element...) -> Element {
     element(of: [first] + others) ?? first
   }
-}
-
-/// An error that reports a rule broken by an input.
-package struct FuzzFailure: Error, CustomStringConvertible {
-  package var reason: String
-
-  package init(reason: String) { self.reason = reason }
-
-  package var description: String { reason }
 }

@@ -13,7 +13,7 @@ struct BackupStateTests {
 
   /// A state machine, and the index of the next command.
   private final class Log {
-    var machine = TestMachine()
+    var machine = KeyValueMachine()
     var revision: UInt64 = 0
 
     @discardableResult
@@ -98,13 +98,13 @@ struct BackupStateTests {
         var reader = ByteReader(Bytes(bytes[..<count]))
         #expect(throws: MalformedBytes.self) { try KeyValueCommand(from: &reader) }
       }
-      #expect(TestMachine.level(of: .by(.anonymous, .backup(change))) == 3)
+      #expect(KeyValueMachine.level(of: .by(.anonymous, .backup(change))) == 3)
     }
     let log = Log()
     log.apply(.schedule(Self.schedule), at: 0)
     log.assign(1, at: 0)
     log.apply(.fail(run: log.state.run?.index ?? 0, attempt: 1, failure), at: 10)
-    var restored = TestMachine()
+    var restored = KeyValueMachine()
     try restored.restore(from: log.machine.snapshotBytes())
     #expect(restored.read(.backups) == .backups(log.state))
   }

@@ -2,6 +2,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("The memory of clients")
 struct ClientMemoryTests {

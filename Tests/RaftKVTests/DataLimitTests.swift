@@ -13,7 +13,7 @@ struct DataLimitTests {
   /// A Redis client's connection to a state machine that responds immediately.
   private struct Client {
     var connection = RESPConnection(id: 7)
-    var machine = TestMachine()
+    var machine = KeyValueMachine()
     var facts = NodeInfoFields()
     private var index: UInt64 = 0
 

@@ -12,7 +12,7 @@ struct ExpiryStateTests {
   private static let namespace = Bytes("default".utf8)
 
   private var index: UInt64 = 0
-  private var machine = TestMachine()
+  private var machine = KeyValueMachine()
 
   private mutating func apply(_ command: KeyValueCommand, at time: UInt64) {
     index += 1
@@ -28,19 +28,19 @@ struct ExpiryStateTests {
       ]), at: time)
   }
 
-  private func isThere(_ key: String, _ machine: TestMachine) -> Bool {
+  private func isThere(_ key: String, _ machine: KeyValueMachine) -> Bool {
     machine.read(.get(namespace: Self.namespace, key: Bytes(key.utf8))) != .value(nil)
   }
 
-  private func snapshot(of machine: TestMachine) -> Bytes {
+  private func snapshot(of machine: KeyValueMachine) -> Bytes {
     var writer = SnapshotWriter()
     machine.snapshot(into: &writer)
     return writer.writer.bytes
   }
 
   /// Another replica that starts from a snapshot.
-  private func restored(_ bytes: Bytes) throws -> TestMachine {
-    var other = TestMachine()
+  private func restored(_ bytes: Bytes) throws -> KeyValueMachine {
+    var other = KeyValueMachine()
     var reader = SnapshotReader(bytes)
     try other.restore(from: &reader)
     return other
@@ -55,7 +55,7 @@ struct ExpiryStateTests {
     apply(.put(namespace: Self.namespace, key: [0], value: Bytes("0".utf8)), at: 6_000)
     #expect(!isThere("k", machine))
     #expect(machine.keyspace.count(namespace: Self.namespace) == 2)
-    for copy in [try restored(snapshot(of: machine)), TestMachine(backend: machine.keyspace.backend)] {
+    for copy in [try restored(snapshot(of: machine)), KeyValueMachine(backend: machine.keyspace.backend)] {
       var copy = copy
       #expect(!isThere("k", copy))
       // Another leader's clock is behind.
@@ -71,7 +71,7 @@ struct ExpiryStateTests {
   mutating func slices() throws {
     for number in 0..<2_500 { put("k\(number)", for: 1_000, at: 5_000) }
     var other = try restored(snapshot(of: machine))
-    func count(_ machine: TestMachine) -> Int { machine.keyspace.count(namespace: Self.namespace) }
+    func count(_ machine: KeyValueMachine) -> Int { machine.keyspace.count(namespace: Self.namespace) }
     var left = 2_500
     for (command, removed) in [
       (KeyValueCommand.tick, 1_000), (.change([]), 4), (.run([]), 4), (.tick, 1_000), (.tick, 492),

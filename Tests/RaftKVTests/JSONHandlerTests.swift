@@ -54,7 +54,7 @@ private func withNode(
 ) async throws {
   let port = try ReservedPort.lasting().number
   let replica = try await Replica.start(
-    TestMachine(), at: "127.0.0.1:\(port)", store: .memory(),
+    KeyValueMachine(), at: "127.0.0.1:\(port)", store: .memory(),
     clients: try ClientPort(options).accept)
   let result = Result { try body(port) }
   await replica.stop()

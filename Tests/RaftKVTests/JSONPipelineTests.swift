@@ -4,6 +4,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("Pipelines of JSON requests")
 struct JSONPipelineTests {

@@ -15,7 +15,7 @@ private func refusal(_ type: String, _ code: String, in answer: String) -> Bool 
 struct JSONProtocolTests {
   @Test("each request of a one-shot client gets its response, and the connection closes")
   func oneShot() {
-    var machine = TestMachine()
+    var machine = KeyValueMachine()
     let conversation: [(request: String, answer: String)] = [
       (#"{"type":"get","key":"k"}"#, #"{"type":"get","data":{"type":"get","key":"k","value":null}}"#),
       (#"{"type":"put","key":"k","value":"v"}"#, #"{"type":"put","data":true}"#),

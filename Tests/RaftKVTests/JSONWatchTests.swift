@@ -105,7 +105,7 @@ struct JSONWatchTests {
 
   @Test("a watch from a forgotten index ends, and returns the index at which it could resume")
   mutating func forgotten() {
-    client.machine = TestMachine(backend: NodeBackend(), history: ChangeHistory(eventsMax: 3))
+    client.machine = KeyValueMachine(backend: NodeBackend(), history: ChangeHistory(eventsMax: 3))
     for number in 1...5 { put("k", "\(number)") }
     let lines = ask(#"{"type":"watch","key":"k","from":2,"id":"w"}"#).split(separator: "|")
     #expect(lines.first == #"{"type":"watch","data":true,"id":"w","from":2}"#)
@@ -118,7 +118,7 @@ struct JSONWatchTests {
   @Test(
     "a client that does not read gets no more events, and loses the watch once they are forgotten")
   mutating func slow() {
-    client.machine = TestMachine(backend: NodeBackend(), history: ChangeHistory(eventsMax: 10))
+    client.machine = KeyValueMachine(backend: NodeBackend(), history: ChangeHistory(eventsMax: 10))
     _ = ask(#"{"type":"watch","key":"k"}"#)
     client.unsentBytes = client.connection.options.outputBytesMax
     for number in 1...8 { put("k", "\(number)") }
@@ -137,7 +137,7 @@ struct JSONWatchTests {
 
   @Test("a watch without matching events does not fall behind")
   mutating func quiet() {
-    client.machine = TestMachine(backend: NodeBackend(), history: ChangeHistory(eventsMax: 3))
+    client.machine = KeyValueMachine(backend: NodeBackend(), history: ChangeHistory(eventsMax: 3))
     _ = ask(#"{"type":"watch","key":"rare"}"#)
     for number in 1...20 { put("k", "\(number)") }
     put("rare", "1")
@@ -229,7 +229,7 @@ struct JSONWatchTests {
 
   @Test("after a restart or snapshot, a node remembers no changes, and reports all later ones")
   mutating func resumed() {
-    var machine = TestMachine()
+    var machine = KeyValueMachine()
     machine.resume(after: 10)
     // Index 11 isn't a command.
     _ = machine.apply(

@@ -1,9 +1,11 @@
 import RaftCore
 import RaftSystem
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 @testable import RaftReplica
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
@@ -39,7 +41,9 @@ struct LargeRequestTests {
     #expect(KeyValueMachine.splitter?(unreadable, 100) == nil)
   }
 
-  @Test("replies are the same in pieces of any size, and no piece is much larger", arguments: 1...40)
+  @Test(
+    "replies are the same in pieces of any size, and no piece is much larger", .tags(.slow), arguments: 1...40
+  )
   func replyChunks(chunkBytes: Int) {
     let long = Reply.bulk(Bytes(0..<200))
     let pairs = [Reply.Pair(long, .double("1.5")), Reply.Pair(.integer(7), .array([.null, long]))]

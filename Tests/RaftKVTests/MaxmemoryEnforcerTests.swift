@@ -14,7 +14,8 @@ struct MaxmemoryEnforcerTests {
     "EVAL for\ti=1,4000\tdo\tredis.call('RPUSH','jobs',ARGV[1])end;return(redis.call('LLEN','jobs')) 0 "
     + String(repeating: "j", count: 1_100)
 
-  @Test("a write waits for the room of a deleted list", arguments: [(50_000, "+OK"), (1, "-OOM")])
+  @Test(
+    "a write waits for the room of a deleted list", .tags(.slow), arguments: [(50_000, "+OK"), (1, "-OOM")])
   func removedList(limit: Int, reply: String) async throws {
     let stage = try await Stage(clients: 1)
     #expect(stage.ask(0, push) == ":4000\r\n")

@@ -1,8 +1,10 @@
 import RaftCore
 import RaftKV
-import RaftKVMachine
-import RaftKVSupport
+import RaftKVExport
 import Testing
+
+@testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("Exports")
 struct RDBExportTests {
@@ -27,5 +29,20 @@ struct RDBExportTests {
       try IndexedSnapshotFile(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
     #expect(export.keys == 1)
     #expect(String(decoding: file, as: UTF8.self).contains("\u{3}key\u{5}value"))
+  }
+
+  @Test("an export has the members of buckets, and the loose ones")
+  func buckets() throws {
+    let pair = try LayoutPair.filled("zset", size: 400, level: 10, member: LayoutPair.mixedMember)
+    let files = try [pair.old, pair.new].map { log in
+      // The level, the last entry, the time, and no sessions.
+      let snapshot: Bytes = [8] + Bytes(repeating: 0, count: 32) + log.snapshot
+      var file = Bytes()
+      _ = try RDBExport(try IndexedSnapshotFile(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
+      // The order differs, and with it the checksum.
+      return file.dropLast(8).sorted()
+    }
+    let isSame = files[0] == files[1]
+    #expect(isSame && pair.collection?.buckets.looseCount ?? 0 > 0)
   }
 }

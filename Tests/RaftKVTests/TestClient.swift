@@ -4,13 +4,11 @@ import RaftCore
 @testable import RaftKVMachine
 @testable import RaftReplica
 
-typealias TestMachine = KeyValueMachine
-
 /// A client's connection to a node that consists only of a state machine. Operations run immediately, or are
 /// held until the test releases them.
 struct TestClient {
   var connection: JSONConnection
-  var machine = TestMachine()
+  var machine = KeyValueMachine()
   var status = TestClient.status(leader: "10.0.0.1:5000")
   /// The time in milliseconds.
   var now: UInt64 = 1_000
@@ -189,17 +187,5 @@ struct TestClient {
   mutating func ask(_ text: String) -> String {
     send(text)
     return takeLines().joined(separator: "|")
-  }
-}
-
-extension NodeBackend {
-  /// The number of pairs, without the traces of removed keys.
-  var count: Int {
-    var count = 0
-    scan(from: [], to: nil, upTo: 0) { key, _ in
-      if StoredTable(of: key) != .removals { count += 1 }
-      return true
-    }
-    return count
   }
 }

@@ -141,7 +141,7 @@ struct UserHistoryTests {
 
   /// A state machine, with commands applied in order.
   private struct Log {
-    var machine = TestMachine()
+    var machine = KeyValueMachine()
     var index: UInt64 = 0
 
     mutating func apply(_ command: KeyValueCommand) -> KeyValueOutcome {
@@ -269,13 +269,13 @@ struct UserHistoryTests {
     _ = try log.set("root", "on nopass +@all")
     _ = try log.set("default", "off")
     #expect(log.apply(.run([KeyValueCall(namespace: space, arguments: [bytes("flushall")])])) == needsLogin)
-    var restored = TestMachine()
+    var restored = KeyValueMachine()
     try restored.restore(from: log.machine.snapshotBytes())
     #expect(restored.users == log.machine.users)
     #expect(restored.users.all.map(\.name) == [bytes("app"), bytes("default"), bytes("root")])
     #expect(!restored.users.isOpen)
     #expect(restored.snapshotBytes() == log.machine.snapshotBytes())
-    #expect(TestMachine(backend: restored.keyspace.backend).users == restored.users)
+    #expect(KeyValueMachine(backend: restored.keyspace.backend).users == restored.users)
   }
 
   @Test("user commands survive encoding, and nested ones are rejected")
@@ -286,7 +286,7 @@ struct UserHistoryTests {
     ] {
       var reader = ByteReader(command.encoded())
       #expect(try KeyValueCommand(from: &reader) == command)
-      #expect(TestMachine.level(of: command) == 2)
+      #expect(KeyValueMachine.level(of: command) == 2)
     }
     var reader = ByteReader(KeyValueCommand.by(login, .by(login, .tick)).encoded())
     #expect(throws: MalformedBytes.self) { try KeyValueCommand(from: &reader) }

@@ -17,7 +17,7 @@ struct CommandHelpTests {
     }
   }
 
-  @Test("each command has an example, and each example parses")
+  @Test("each command has an example, and each example parses", .tags(.slow))
   func examples() {
     var count = 0
     for (names, type) in Self.leaves(of: ManPageAndCompletionRoot.operatorCommands) {
@@ -44,7 +44,7 @@ struct CommandHelpTests {
     #expect(printed(["help", "member"])?.contains("\n  raftnode member remove ") == true)
   }
 
-  @Test("the first help has the commands by task, and only the options of a first start")
+  @Test("the first help has the commands by task, and only the options of a first start", .tags(.slow))
   func overview() throws {
     let text = try #require(printed(["--help"]))
     let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
@@ -53,7 +53,7 @@ struct CommandHelpTests {
     #expect(printed(["--ip", "h:1", "-h"]) == text)
   }
 
-  @Test("each option of a node has one topic")
+  @Test("each option of a node has one topic", .tags(.slow))
   func topics() {
     let page = ManualPage(of: ManPageAndCompletionRoot.self)
     let named = ManPageAndCompletionRoot.optionTopics.flatMap { $0.value.split(separator: " ") }

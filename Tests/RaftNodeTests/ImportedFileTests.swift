@@ -1,7 +1,8 @@
 import RaftCore
 import RaftKV
-import RaftKVSupport
+import RaftKVExport
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftImport
@@ -65,7 +66,9 @@ struct ImportedFileTests {
     }
   }
 
-  @Test("any wrong count or length is refused with its position", arguments: 1...10 as ClosedRange<UInt64>)
+  @Test(
+    "any wrong count or length is refused with its position", .tags(.slow),
+    arguments: 1...10 as ClosedRange<UInt64>)
   func wrongNumber(seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     let log = Log(count: 8, &random)

@@ -100,7 +100,7 @@ struct OriginalCommandLineTests {
     #expect(try RaftNodeTests.plan(spelling + ["--ip", "h:1"]) == plan)
   }
 
-  @Test("a key or certificates protect a node, and contradictory security options are rejected")
+  @Test("a key or certificates protect a node, and contradictory security options are rejected", .tags(.slow))
   func security() throws {
     let plan = try plan("--ip", "h:1", "--key", "k", "--revoked", "r", "--plain-clients", "local")
     #expect(plan.settings.security?.proof == .key("k"))
@@ -257,7 +257,7 @@ struct RefusalTests {
 @Suite("Help")
 struct HelpTests {
   @Test(
-    "the long help shows all options, examples and exit statuses",
+    "the long help shows all options, examples and exit statuses", .tags(.slow),
     arguments: [["run", "--help"], ["help", "run"]])
   func help(_ arguments: [String]) throws {
     let text = try #require(printed(arguments))

@@ -59,7 +59,7 @@ struct ManualPageTests {
       .map { try String(contentsOf: root.appending(path: $0), encoding: .utf8) }.joined()
   }
 
-  @Test("the operating manual lists every command and option, and no unknown option")
+  @Test("the operating manual lists every command and option, and no unknown option", .tags(.slow))
   func operatingManual() throws {
     let text = try Self.operatingManual()
     let root = ManualPage(of: ManPageAndCompletionRoot.self).root
@@ -88,7 +88,7 @@ struct ManualPageTests {
     }
   }
 
-  @Test("the operating manual's table has each option of a node, with its range and default")
+  @Test("the operating manual's table has each option of a node, with its range and default", .tags(.slow))
   func optionTable() throws {
     let rows = try Self.operatingManual().split(separator: "\n")
       .filter { $0.hasPrefix("| `-") }.map { $0.split(separator: "|").map(\.trimmingBlanks) }
@@ -109,7 +109,7 @@ struct ManualPageTests {
     #expect(ranges > 10)
   }
 
-  @Test("groff accepts the manual page without a warning")
+  @Test("groff accepts the manual page without a warning", .tags(.slow))
   func syntax() throws {
     let page = ManualPage(of: ManPageAndCompletionRoot.self).text
     for line in page.split(separator: "\n") where line.hasPrefix("'") || line.hasPrefix(".") {

@@ -5,6 +5,7 @@ import RaftKV
 import RaftKVMachine
 import RaftServer
 import RaftStore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -35,7 +36,7 @@ struct OptionSourceTests {
     return try NodeLaunchConfiguration(options)
   }
 
-  @Test("every option of a node has a variable")
+  @Test("every option of a node has a variable", .tags(.slow))
   func everyOption() throws {
     let spellings = ManualPage(of: ManPageAndCompletionRoot.self).root.shownArguments.flatMap(\.spellings)
     let names = try MergedNodeOptions(of: NodeCommandOptions.self, [], environment: [:]).names.map {
@@ -137,7 +138,7 @@ struct OptionSourceTests {
   }
 
   @Test(
-    "the flat forms of common formats mean the same, however they are saved",
+    "the flat forms of common formats mean the same, however they are saved", .tags(.slow),
     arguments: [
       "# one\nip = h:1 # own\npeers = a:1,b:2\n\nvolume = 'my #1'\nlease-reads\n",
       "[raftnode]\nip = \"h:1\"\npeers = [\n  \"a:1\",\n  \"b:2\",\n]\nvolume = \"my #1\"\nlease_reads = true\n",
@@ -192,7 +193,8 @@ struct OptionSourceTests {
     #expect("\(try startup([], ["RAFTNODE_IP": "h"]).invocation)".contains("--ip is from RAFTNODE_IP"))
   }
 
-  @Test("--check-config prints each value as it is understood, with its origin, and reads the key")
+  @Test(
+    "--check-config prints each value as it is understood, with its origin, and reads the key", .tags(.slow))
   func check() throws {
     let invocation = try startup(
       ["--check-config", "--ip", "redis://h:1"], ["RAFTNODE_ELECTION_TIMEOUT": "500ms"],

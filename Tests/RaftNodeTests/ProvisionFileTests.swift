@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKVMachine
+import RaftTestSupport
 import Testing
 
 @testable import RaftOperator
@@ -47,7 +48,7 @@ struct ProvisionFileTests {
   }
 
   @Test(
-    "a comment stays one",
+    "a comment stays one", .tags(.slow),
     arguments: [
       "# why", "#why", "#", "#see ticket 7", "#1234", "## it's on", "#+set", "# \(hash)",
       "#\(hash.prefix(40))",

@@ -2,6 +2,7 @@ import RaftCore
 import RaftKV
 import RaftKVMachine
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftOperator
@@ -176,7 +177,7 @@ struct ProvisionHistoryTests {
   }
 
   @Test(
-    "no sequence reverts a change, hides a difference, or blocks a rollout",
+    "no sequence reverts a change, hides a difference, or blocks a rollout", .tags(.slow),
     arguments: 1...8 as ClosedRange<UInt64>)
   func sequences(_ seed: UInt64) async throws {
     var walk = Walk(random: RandomSource(seed: seed))
@@ -242,7 +243,7 @@ struct ProvisionHistoryTests {
   }
 
   @Test(
-    "nodes come to rest whichever copies fit into the history",
+    "nodes come to rest whichever copies fit into the history", .tags(.slow),
     arguments: Array(stride(from: 50, to: 150, by: 10)))
   func fullHistory(_ bytes: Int) async throws {
     let bench = ProvisionBench()

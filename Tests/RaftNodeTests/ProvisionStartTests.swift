@@ -81,7 +81,8 @@ struct ProvisionStartTests {
     #expect(bench.accepts("u5", "new") && !bench.accepts("u5", "old"))
   }
 
-  @Test("a late check undoes no command that came after readiness", arguments: ["read", "write"])
+  @Test(
+    "a late check undoes no command that came after readiness", .tags(.slow), arguments: ["read", "write"])
   func laterCommand(role: String) async throws {
     let bench = try await cluster(users(6))
     try await bench.becomeReady("a", with: try provisionFile(users(6, last: "new")))

@@ -6,6 +6,7 @@ import RaftKV
 import RaftServer
 import RaftStore
 import RaftSystem
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -83,7 +84,7 @@ struct TypedInputTests {
     }
   }
 
-  @Test("an error names the cause")
+  @Test("an error names the cause", .tags(.slow))
   func causes() {
     for (option, cause) in [
       ("--data-bytes-max=1,5GB", "ambiguous"), ("--data-bytes-max=1,500GB", "ambiguous"),

@@ -4,6 +4,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 @testable import RaftTransport
 
 @Suite("Entries and nodes of a history that the cluster has left")

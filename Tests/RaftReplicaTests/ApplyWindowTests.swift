@@ -3,6 +3,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Large writes beside lagging followers", .long)
 struct ApplyWindowTests {

@@ -3,6 +3,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 /// Each test is a counter-example: a run of events that one of the rules for writes prevents.
 @Suite("Writes through any node, despite leader changes and broken connections")

@@ -3,6 +3,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Many commands in one call, and many callers")
 struct BulkProposalTests {
@@ -125,7 +126,9 @@ struct BulkProposalTests {
     }
   }
 
-  @Test("a cancelled call ends, and those of its commands that never left the node never run", .realTime)
+  @Test(
+    "a cancelled call ends, and those of its commands that never left the node never run", .tags(.slow),
+    .realTime)
   func cancelled() async throws {
     var options = ReplicaOptions.steady
     (options.requestTimeout, options.requestsMax) = (.seconds(3_600), 16)

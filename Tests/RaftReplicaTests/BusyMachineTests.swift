@@ -4,6 +4,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 extension DriverNetwork {
   /// Lets the nodes commit what they have, and lends out the machines of some before they apply it.

@@ -4,6 +4,8 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
+@testable import RaftReplicaSupport
+
 @Suite("Cancelled calls", .realTime, .timeLimit(.minutes(1)))
 struct CancellationTests {
   /// Options under which a call that ignored its cancellation would outlast the test.
@@ -57,7 +59,7 @@ struct CancellationTests {
     await last.stop()
   }
 
-  @Test("a write that the leader holds may have run, and a cancelled stop doesn't wait for it")
+  @Test("a write that the leader holds may have run, and a cancelled stop doesn't wait for it", .tags(.slow))
   func sentWrite() async throws {
     var options = patient
     options.electionTimeout = .seconds(2)

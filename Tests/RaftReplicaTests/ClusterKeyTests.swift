@@ -4,6 +4,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("An embedded cluster with a key", .realTime, .timeLimit(.minutes(3)))
 struct ClusterKeyTests {
@@ -11,7 +12,7 @@ struct ClusterKeyTests {
     replica.loop.run { replica.host.transport.certificate }
   }
 
-  @Test("switches to an unrelated key, which a new member then needs")
+  @Test("switches to an unrelated key, which a new member then needs", .tags(.slow))
   func unrelatedKey() async throws {
     let securities = try (0..<2).map { _ in TransportSecurity(try ClusterKey().context(hosts: ["127.0.0.1"]))
     }

@@ -3,6 +3,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("The messages that a leader saves")
 struct CommitNoticeTests {

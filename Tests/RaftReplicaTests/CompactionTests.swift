@@ -3,6 +3,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Log compaction")
 struct CompactionTests {

@@ -5,6 +5,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Commands that crash replicas")
 struct CrashedCommandTests {

@@ -5,6 +5,8 @@ import RaftStore
 import RaftTestSupport
 import Testing
 
+@testable import RaftReplicaSupport
+
 @Suite("The data and the cluster name of a replica's directory", .realTime, .timeLimit(.minutes(1)))
 struct DirectoryTests {
   private func start(
@@ -18,7 +20,7 @@ struct DirectoryTests {
       Ledger(), at: address, peers: peers, store: .folder(folder.path), options: options)
   }
 
-  @Test("a fenced replica moves its data aside, and becomes a standby at its next start")
+  @Test("a fenced replica moves its data aside, and becomes a standby at its next start", .tags(.slow))
   func rejoining() async throws {
     let (folders, addresses) = (
       [try TemporaryDirectory(), try TemporaryDirectory()], try reservedAddresses(2)

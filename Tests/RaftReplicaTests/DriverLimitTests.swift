@@ -4,6 +4,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Limits of a driver")
 struct DriverLimitTests {

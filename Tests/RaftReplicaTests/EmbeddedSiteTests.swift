@@ -3,6 +3,7 @@ import RaftTestCluster
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Embedded replicas in several sites")
 struct EmbeddedSiteTests {

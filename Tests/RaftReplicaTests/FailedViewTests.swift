@@ -4,6 +4,8 @@ import RaftStore
 import RaftTestSupport
 import Testing
 
+@testable import RaftReplicaSupport
+
 @Suite("A long read whose frozen view fails", .realTime)
 struct FailedViewTests {
   private static let damagedKey = Bytes("damaged".utf8)

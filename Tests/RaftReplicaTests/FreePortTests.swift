@@ -3,6 +3,8 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
+@testable import RaftReplicaSupport
+
 @Suite("Real replicas in tests", .realTime, .timeLimit(.minutes(1)))
 struct FreePortTests {
   @Test("replicas with port 0 and one seed get their own ports and IDs, and form a cluster")

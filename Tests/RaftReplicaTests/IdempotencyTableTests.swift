@@ -3,6 +3,7 @@ import RaftStore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("The table of idempotency keys")
 struct IdempotencyTableTests {

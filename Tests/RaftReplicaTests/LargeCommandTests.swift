@@ -6,6 +6,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 extension DriverNetwork {
   /// Options with which a command of 2,000 bytes has 20 parts.

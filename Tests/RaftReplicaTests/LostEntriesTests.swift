@@ -4,6 +4,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("A node that has lost the end of its log")
 struct LostEntriesTests {

@@ -3,6 +3,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Time in the log when clocks differ")
 struct MemberClockTests {

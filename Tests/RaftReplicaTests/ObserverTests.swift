@@ -3,6 +3,8 @@ import RaftTestCluster
 import Synchronization
 import Testing
 
+@testable import RaftReplicaSupport
+
 @Suite("Observers of a replica, and work on the leader")
 struct ObserverTests {
   @Test("every observer sees every command of any node, and one that leaves disturbs no other")

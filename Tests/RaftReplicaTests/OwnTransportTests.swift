@@ -4,6 +4,8 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
+@testable import RaftReplicaSupport
+
 @Suite("Replicas with a program's own transport", .realTime, .timeLimit(.minutes(1)))
 struct OwnTransportTests {
   private let network = MemoryNetwork()
@@ -23,7 +25,9 @@ struct OwnTransportTests {
       Ledger(), at: address, peers: peers, store: store, options: options, transport: transport)
   }
 
-  @Test("bootstrap a cluster, admit a further one, and outlive their leader", arguments: [true, false])
+  @Test(
+    "bootstrap a cluster, admit a further one, and outlive their leader", .tags(.slow),
+    arguments: [true, false])
   func cluster(hasStreams: Bool) async throws {
     var replicas = try await startCluster(of: 3) {
       try await start(at: $0, peers: $1, hasStreams: hasStreams)

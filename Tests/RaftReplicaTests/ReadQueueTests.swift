@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("The driver's decisions about reads")
 struct ReadQueueTests {

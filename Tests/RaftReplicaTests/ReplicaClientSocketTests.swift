@@ -3,6 +3,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("A client of replicas on real sockets", .realTime, .timeLimit(.minutes(2)))
 struct ReplicaClientSocketTests {

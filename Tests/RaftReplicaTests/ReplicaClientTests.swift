@@ -3,6 +3,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("A client of replicas")
 struct ReplicaClientTests {

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Outvoted replicas that repair themselves")
 struct SelfRepairTests {
@@ -88,7 +89,7 @@ struct SelfRepairTests {
     #expect(try cluster.status(roles[0]).difference != nil && cluster.values[roles[1]] == 104)
   }
 
-  @Test("a difference among mixed builds is repaired once all members run the same")
+  @Test("a difference among mixed builds is repaired once all members run the same", .tags(.slow))
   func afterDeployment() throws {
     var cluster = try cluster()
     let roles = try cluster.roles

@@ -6,6 +6,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("The raise of an old cluster to the lowest served level")
 struct ServedLevelTests {
@@ -112,7 +113,7 @@ struct OutdatedPeerTests {
       uniqueKeysWithValues: names.map { ($0, FileManager.default.contents(atPath: "\(path)/\($0)")) })
   }
 
-  @Test("an old directory stays unchanged; after the raise, the peer's return stops nobody")
+  @Test("an old directory stays unchanged; after the raise, the peer's return stops nobody", .tags(.slow))
   func refusal() async throws {
     defer { folder.remove() }
     for position in 0..<2 { try prepare(position) }

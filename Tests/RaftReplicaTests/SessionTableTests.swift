@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 extension Applier {
   /// Applies an entry with at most one operation. Returns its outcome.

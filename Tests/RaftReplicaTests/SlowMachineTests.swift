@@ -7,6 +7,8 @@ import RaftTransport
 import Synchronization
 import Testing
 
+@testable import RaftReplicaSupport
+
 /// A place where a state machine waits until the test lets it continue.
 private final class Gate: Sendable {
   private let arrivals = AsyncStream.makeStream(of: Void.self)

@@ -4,6 +4,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("The snapshots of a state in memory")
 struct SnapshotPacingTests {

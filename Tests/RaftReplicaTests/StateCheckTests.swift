@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Checks that compare the states of replicas")
 struct StateCheckTests {

@@ -1,7 +1,10 @@
 import Dispatch
 import RaftTestCluster
+import RaftTestSupport
 import Synchronization
 import Testing
+
+@testable import RaftReplicaSupport
 
 @Suite("The test cluster")
 struct TestClusterTests {
@@ -49,7 +52,9 @@ struct TestClusterTests {
     }
   }
 
-  @Test("a seed repeats a run to the nanosecond, beside other runs", arguments: 1...3 as ClosedRange<UInt64>)
+  @Test(
+    "a seed repeats a run to the nanosecond, beside other runs", .tags(.slow),
+    arguments: 1...3 as ClosedRange<UInt64>)
   func repeating(seed: UInt64) async throws {
     async let first = Self.trace(seed: seed)
     async let second = Self.trace(seed: seed)

@@ -4,6 +4,7 @@ import RaftTransport
 import Synchronization
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 /// A list of the commands that have run. Its process decides which ones trap.
 struct FragileList: StateMachine {

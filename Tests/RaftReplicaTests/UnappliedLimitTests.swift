@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("The limit on bytes that are committed but not applied")
 struct UnappliedLimitTests {

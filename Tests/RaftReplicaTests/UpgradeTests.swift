@@ -4,6 +4,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaSupport
 
 @Suite("Upgrading a cluster node by node")
 struct UpgradeTests {

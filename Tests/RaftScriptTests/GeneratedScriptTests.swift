@@ -78,7 +78,7 @@ struct ShortcutTests {
     #expect(try digest(of: loop) == 3_014_768_828)
   }
 
-  @Test("functions of math round an estimate")
+  @Test("functions of math round an estimate", .tags(.slow))
   func estimates() throws {
     let loop = """
       local function draw() return (math.random() - 0.5) * 2 ^ math.random(math.random(4) == 1 and -40 or -7, 12) end
@@ -90,7 +90,7 @@ struct ShortcutTests {
     #expect(try digest(of: loop) == 244_298_103)
   }
 
-  @Test("lookups guess positions, and read a library's field in one step")
+  @Test("lookups guess positions, and read a library's field in one step", .tags(.slow))
   func lookups() throws {
     let loop = """
       local parent = {}

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftScript
+import RaftTestSupport
 import Testing
 
 @Suite("A run that is used again")
@@ -30,7 +31,7 @@ struct ReuseTests {
   }
 
   @Test(
-    "has the results and charges of a new one, however the last one ended",
+    "has the results and charges of a new one, however the last one ended", .tags(.slow),
     arguments: LuaLibrary.BehaviorVersion.allCases)
   func likeNew(_ edition: LuaLibrary.BehaviorVersion) throws {
     let library = LuaLibrary(edition)

@@ -3,7 +3,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 
 @Suite("The certificate of a ReplicaClient", .realTime, .timeLimit(.minutes(2)))
 struct ClientCertificateTests {

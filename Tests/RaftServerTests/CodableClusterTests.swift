@@ -6,7 +6,7 @@ import Synchronization
 import Testing
 
 @testable import RaftReplica
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 @testable import RaftServer
 
 @Suite("Clusters and folders of Codable machines", .realTime, .timeLimit(.minutes(1)))

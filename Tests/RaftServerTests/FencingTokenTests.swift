@@ -5,7 +5,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 
 @Suite("The fencing tokens of a cluster's successors", .realTime, .timeLimit(.minutes(2)))
 struct FencingTokenTests {

@@ -4,7 +4,7 @@ import RaftTestSupport
 import Synchronization
 import Testing
 
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 
 @Suite("Commands with idempotency keys")
 struct IdempotencyKeyTests {

@@ -7,7 +7,7 @@ import Synchronization
 import Testing
 
 @testable import RaftReplica
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 
 @Suite("The start and the end of a replica", .realTime, .serialized, .timeLimit(.minutes(2)))
 struct LifetimeTests {

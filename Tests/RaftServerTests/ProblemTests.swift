@@ -4,7 +4,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 @testable import RaftServer
 
 @Suite("The list of problems")

@@ -3,7 +3,7 @@ import RaftServer
 import RaftTestSupport
 import Testing
 
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 
 @Suite("Timers and outboxes after a restore")
 struct QueueRestoreTests {

@@ -4,7 +4,7 @@ import RaftTestSupport
 import Synchronization
 import Testing
 
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 
 private protocol Pricing: SendableMetatype { static var fee: Int { get } }
 private enum Released: Pricing { static let fee = 0 }

@@ -3,7 +3,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
-@testable import RaftReplicaTests
+@testable import RaftReplicaSupport
 @testable import RaftServer
 
 @Suite("Replicas with tables on real disks", .realTime, .timeLimit(.minutes(1)))

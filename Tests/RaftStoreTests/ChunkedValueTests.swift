@@ -66,7 +66,9 @@ struct ChunkedValueTests {
     }
   }
 
-  @Test("a state equals its model through flushes and restarts, and leaks no chunk", arguments: 1...6)
+  @Test(
+    "a state equals its model through flushes and restarts, and leaks no chunk", .tags(.slow),
+    arguments: 1...6)
   func model(seed: UInt64) throws {
     let folder = try TestDirectory()
     var random = RandomSource(seed: seed)

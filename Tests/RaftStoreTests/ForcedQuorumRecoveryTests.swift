@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @Suite("A node that becomes the only voter of a new cluster")
@@ -63,7 +64,9 @@ struct ForcedQuorumRecoveryTests {
     #expect(node.configuration.level == 6 && node.configuration.machineVersion == 3)
   }
 
-  @Test("happens atomically: the write is one record in the database's log, wherever that is truncated")
+  @Test(
+    "happens atomically: the write is one record in the database's log, wherever that is truncated",
+    .tags(.slow))
   func crash() throws {
     let before = path + "-before"
     try FileManager.default.copyItem(atPath: path, toPath: before)

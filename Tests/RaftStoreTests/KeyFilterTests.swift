@@ -49,7 +49,9 @@ struct KeyFilterTests {
     try #require(state.filter.isComplete)
   }
 
-  @Test("no key is lost, whether it's written before, during or after the building", arguments: [1, 2, 3])
+  @Test(
+    "no key is lost, whether it's written before, during or after the building", .tags(.slow),
+    arguments: [1, 2, 3])
   func model(seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     var values: [Bytes?] = (0..<70_000).map { $0 % 2 == 0 ? [0] : nil }

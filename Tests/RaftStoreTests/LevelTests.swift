@@ -136,7 +136,7 @@ struct LevelTests {
     #expect(store.isIntact)
   }
 
-  @Test("files that were replaced during a lookup are gone after the next flush")
+  @Test("files that were replaced during a lookup are gone after the next flush", .tags(.slow))
   func replaced() throws {
     let store = try Store()
     let database = store.database
@@ -160,7 +160,7 @@ struct LevelTests {
     }
   }
 
-  @Test("flushes, removals, copies, a view and closing don't wait for merges, and lose nothing")
+  @Test("flushes, removals, copies, a view and closing don't wait for merges, and lose nothing", .tags(.slow))
   func flood() throws {
     let store = try Store()
     func firstBytes(in view: any OrderedView) throws -> Bytes {

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 import RaftStoreConformance
+import RaftTestSupport
 import Testing
 
 /// A volume whose log is in segments, on directories that can lose power. In format 2, a store in memory stands for the database
@@ -122,7 +123,9 @@ struct PowerLossTests {
     #expect(later?.entries.last?.id == entryID(9, last.index.rawValue + 1) && later?.bytes == found?.bytes)
   }
 
-  @Test("a power loss leaves the old state or the new one, with everything that was proved", arguments: lives)
+  @Test(
+    "a power loss leaves the old state or the new one, with everything that was proved", .tags(.slow),
+    arguments: lives)
   func powerLoss(_ sequence: StepSequence, _ format: VolumeDirectory.Format) throws {
     let states = try sequence.expected()
     let volume = try PowerLossVolume(format)

@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @Suite("A snapshot in its own file")
@@ -41,7 +42,7 @@ struct SnapshotFileTests {
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["snapshot"])
   }
 
-  @Test("is rejected if any byte is changed, or if it is truncated or too long")
+  @Test("is rejected if any byte is changed, or if it is truncated or too long", .tags(.slow))
   func damage() throws {
     try save(content(300), pieces: 100)
     let whole = try Data(contentsOf: URL(filePath: path))

@@ -80,7 +80,9 @@ struct TableFileTests {
     #expect((1...3).contains(megabytes))
   }
 
-  @Test("with a bit flipped in any block, a scan is right or fails, and a check fails", arguments: 1...3)
+  @Test(
+    "with a bit flipped in any block, a scan is right or fails, and a check fails", .tags(.slow),
+    arguments: 1...3)
   func damaged(seed: UInt64) throws {
     let expected = try Layout.write(to: path, seed: seed)
     var random = RandomSource(seed: seed)

@@ -179,7 +179,7 @@ final class TombstoneTests {
     #expect(keys(of: state) == [key(7)])
   }
 
-  @Test("scans neither lose keys nor bring them back", arguments: 1...6)
+  @Test("scans neither lose keys nor bring them back", .tags(.slow), arguments: 1...6)
   func randomRuns(seed: UInt64) throws {
     var (random, model, sealed) = (
       RandomSource(seed: seed), MemoryBackend(), MachineState.ImmutableWriteBuffer?.none

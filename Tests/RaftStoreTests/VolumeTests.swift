@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import class RaftStore.VolumeDirectory
@@ -193,7 +194,7 @@ struct VolumeTests {
     return (path, try log(), before, try Data(contentsOf: URL(filePath: log())))
   }
 
-  @Test("a write that a power failure truncated is dropped, whether zeros or nothing follow")
+  @Test("a write that a power failure truncated is dropped, whether zeros or nothing follow", .tags(.slow))
   func tornEnds() throws {
     let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }

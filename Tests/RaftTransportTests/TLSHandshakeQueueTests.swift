@@ -47,7 +47,7 @@ struct TLSHandshakeQueueTests {
     #expect(isDone)
   }
 
-  @Test("of a fleet behind one address all get their turn")
+  @Test("of a fleet behind one address all get their turn", .tags(.slow))
   func fleet() async throws {
     let loop = EventLoop()
     let context = try ClusterKey().context(hosts: [])

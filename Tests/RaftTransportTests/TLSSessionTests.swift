@@ -1,5 +1,6 @@
 import RaftCOpenSSL
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftTransport
@@ -44,7 +45,7 @@ struct TLSSessionTests {
   static let hosts = ["10.0.0.1", "node-1.example"]
 
   @Test(
-    "are established with pieces of any size, and carry any number of bytes",
+    "are established with pieces of any size, and carry any number of bytes", .tags(.slow),
     arguments: [1, 7, 16_384])
   func pieces(_ size: Int) throws {
     let key = try ClusterKey()

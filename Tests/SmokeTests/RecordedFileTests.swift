@@ -1,8 +1,9 @@
 import Foundation
+import RaftTestSupport
 import Testing
 
 extension EndToEnd {
-  @Suite("Files of released versions")
+  @Suite("Files of released versions", .tags(.slow))
   struct RecordedFileTests {
     @Test(
       "open with all of their data, also that of entries that are only in the log",

@@ -1,4 +1,5 @@
 import Foundation
+import RaftTestSupport
 import Testing
 
 extension EndToEnd {
@@ -26,7 +27,7 @@ extension EndToEnd {
       }
     }
 
-    @Test("keep every acknowledged write if all of them are killed at once")
+    @Test("keep every acknowledged write if all of them are killed at once", .tags(.slow))
     func all() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
         for round in 0..<3 {

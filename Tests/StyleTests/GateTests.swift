@@ -3,13 +3,17 @@ import Testing
 
 @Suite("Every check and script can be found")
 struct GateTests {
-  @Test("CONTRIBUTING.md says when each check of the Makefile runs")
+  @Test("the manual says when each check of the Makefile runs")
   func gates() throws {
     let makefile = try SourceTree.text("Makefile")
     let checks = try #require(makefile.firstMatch(of: /(?s)\n##@ Check a change(.*)##@ Measure/)).output.1
     // `optimized` only builds.
     let targets = checks.matches(of: /\n([a-z-]+):[^\n]*##/).map(\.output.1).filter { $0 != "optimized" }
-    let gated = try SourceTree.text("CONTRIBUTING.md").matches(of: /`make ([a-z-]+)/).map(\.output.1)
+    let testing = try SourceTree.text("Docs/internals/testing.md")
+    let section = try #require(testing.firstMatch(of: /(?s)\n## Quick and long tests(.*)\n## Builds/)).output
+      .1
+    let gated = try (SourceTree.text("CONTRIBUTING.md") + String(section)).matches(of: /`make ([a-z-]+)/).map(
+      \.output.1)
     #expect(targets.count > 20)
     #expect(targets.filter { !gated.contains($0) } == [])
   }

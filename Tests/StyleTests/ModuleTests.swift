@@ -90,7 +90,8 @@ struct ModuleTests {
     arguments: [
       ("RaftKVMachine", "RaftReplica RaftTransport"), ("RaftReplica", "RaftServer RaftBackup"),
       ("RaftTestCluster", "RaftServer RaftBackup RaftKVMachine RaftScript"), ("RaftImport", "RaftKV"),
-      ("RaftProvisioning", "RaftKV"),
+      ("RaftProvisioning", "RaftKV"), ("RaftKVSupport", "RaftReplica RaftTransport"),
+      ("RaftKVModel", "RaftReplica RaftTransport"),
     ])
   func independence(_ module: String, _ others: String) {
     let prerequisites = Self.prerequisites(of: module)

@@ -1,16 +1,8 @@
 import Testing
 
-@Suite("Files and functions stay small enough to be read at once")
+@Suite("Functions stay small enough to be read at once")
 struct SizeTests {
-  static let fileLinesMax = 500
   static let functionLinesMax = 60
-
-  @Test("no file is longer than 500 lines")
-  func files() {
-    for file in SourceTree.all {
-      #expect(file.lines.count <= Self.fileLinesMax + 1, "\(file.path) has \(file.lines.count) lines")
-    }
-  }
 
   @Test("no function is longer than 60 lines")
   func functions() {

@@ -1,10 +1,10 @@
 import Foundation
 import Testing
 
-// `Scripts/test.py` finds `long`, `heavy` and `realTime` in the sources, to put each test into its phase.
+// `Scripts/test.py` finds `long`, `slow`, `heavy` and `realTime` in the sources, to put each test into its phase.
 
 extension Trait where Self == ConditionTrait {
-  /// Marks a test that takes seconds. It runs only if `RAFTNODE_TEST_LONG` is set.
+  /// Marks a test that is too long for every change. It runs only if `RAFTNODE_TEST_LONG` is set.
   package static var long: Self {
     .enabled(
       if: ProcessInfo.processInfo.environment["RAFTNODE_TEST_LONG"] != nil, "RAFTNODE_TEST_LONG=1 runs it")
@@ -21,6 +21,8 @@ extension Trait where Self == ConditionTrait {
 }
 
 extension Tag {
+  /// A test that takes over a second, but is worth that for every change. `.ci/run` runs it, and `make test` doesn't.
+  @Tag package static var slow: Self
   /// An end-to-end test that asks too much of a debug build.
   @Tag package static var heavy: Self
 }

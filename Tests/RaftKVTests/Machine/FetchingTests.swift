@@ -8,6 +8,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 @testable import RaftReplica
 @testable import RaftServer
 
@@ -96,7 +97,7 @@ struct FetchingTests {
   }
 
   @Test(
-    "after its fetches, a command finds its records in the cache",
+    "after its fetches, a command finds its records in the cache", .tags(.slow),
     arguments: [
       "mget a b", "set a 2", "hget h f", "hset h f 1 g 2", "sismember s f", "zscore z f", "lpop l", "rpop l",
       "hgetall h", "lrange l 0 -1", "zrange z 0 -1", "zrank z f", "zrem z f", "xrange x - +",

@@ -5,6 +5,7 @@ import RaftTwin
 import Testing
 
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("Odd input, of the kinds that the fuzzers generate")
 struct GeneratedInputTests {

@@ -1,10 +1,12 @@
 import RaftCore
-import RaftKVSupport
+import RaftKVExport
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 @testable import RaftReplica
 
 /// The model is a replica at level 7, which keeps each value in one record.
@@ -78,7 +80,7 @@ struct PagedValueHeadTests {
   }
 
   @Test(
-    "give the replies, events and exports of whole values, and leave nothing behind",
+    "give the replies, events and exports of whole values, and leave nothing behind", .tags(.slow),
     arguments: 0..<4 as Range<UInt64>)
   func model(seed: UInt64) throws {
     var random = RandomSource(seed: seed)

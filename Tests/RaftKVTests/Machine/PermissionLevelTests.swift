@@ -5,6 +5,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("Rights across feature levels")
 struct PermissionLevelTests {

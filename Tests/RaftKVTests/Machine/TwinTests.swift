@@ -6,13 +6,16 @@ import RaftTwin
 import Testing
 
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("Two replicas with nothing in common but their log")
 struct TwinTests {
   /// `TWIN_SEED=N` starts at another seed, and `raftfuzz commands` goes on for longer.
   private static let firstSeed = ProcessInfo.processInfo.environment["TWIN_SEED"].flatMap(UInt64.init) ?? 0
 
-  @Test("agree in replies, charges, events and state after each entry", arguments: firstSeed..<firstSeed + 4)
+  @Test(
+    "agree in replies, charges, events and state after each entry", .tags(.slow),
+    arguments: firstSeed..<firstSeed + 4)
   func agree(seed: UInt64) throws {
     var run = try TwinRun(seed: seed)
     try run.run()

@@ -3,6 +3,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 /// `compare-redis.py` checks the notices of all commands that Redis 7.0 has. These are those of Redis 7.4.
 @Suite("Keyspace notices of expiring fields")

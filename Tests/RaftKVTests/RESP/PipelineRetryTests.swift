@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -59,7 +60,7 @@ struct PipelineRetryTests {
     }
   }
 
-  @Test("random pipelines under random failures")
+  @Test("random pipelines under random failures", .tags(.slow))
   func randomPipelines() {
     // CONFIG RESETSTAT waits for the commands before it, and so begins another group.
     let requests = ["INCR a\n", "GET a\n", "PING\n", "CONFIG RESETSTAT\n", "MULTI\nINCR a\nEXEC\n"]

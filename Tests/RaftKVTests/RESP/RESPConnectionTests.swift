@@ -14,7 +14,7 @@ struct RESPConnectionTests {
   /// A connection to a state machine that responds when told to.
   struct Client {
     var connection: RESPConnection
-    var machine = TestMachine()
+    var machine = KeyValueMachine()
     var index: UInt64 = 0
     /// The time in milliseconds.
     var now: UInt64 = 1_000

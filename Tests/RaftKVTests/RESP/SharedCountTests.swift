@@ -1,11 +1,12 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
 
 @Suite("Counts that nodes tell each other")
 struct SharedCountTests {
-  @Test("a copy becomes right although frames are lost and repeated", arguments: 0..<40)
+  @Test("a copy becomes right although frames are lost and repeated", .tags(.slow), arguments: 0..<40)
   func losses(seed: Int) throws {
     let (own, copies, peer) = (SubscriberCountBroadcaster(), PeerSubscriberCounts(), NodeID(1))
     var (random, wanted, frames) = (RandomSource(seed: UInt64(seed)), [0, 0, 0], [Bytes]())

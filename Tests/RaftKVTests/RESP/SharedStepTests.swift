@@ -7,6 +7,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 @testable import RaftTransport
 
 /// A node, and clients whose requests can arrive in one turn of its loop.
@@ -136,7 +137,7 @@ struct SharedStepTests {
   }
 
   @Test(
-    "a node without a leader sends away the clients that need one, after an error", .realTime,
+    "a node without a leader sends away the clients that need one, after an error", .tags(.slow), .realTime,
     .timeLimit(.minutes(1)))
   func outage() async throws {
     let stage = try await Stage(clients: 6, hasMajority: false)
@@ -162,7 +163,7 @@ struct SharedStepTests {
     await stage.stop()
   }
 
-  @Test("a subscriber that misses keyspace events is disconnected, and others stay")
+  @Test("a subscriber that misses keyspace events is disconnected, and others stay", .tags(.slow))
   func missedEvents() async throws {
     let stage = try await Stage(clients: 3)
     #expect(stage.ask(0, "CONFIG SET notify-keyspace-events Eg") == "+OK\r\n")
@@ -180,7 +181,9 @@ struct SharedStepTests {
     await stage.stop()
   }
 
-  @Test("replies and statistics are those that connections give on their own", arguments: [false, true])
+  @Test(
+    "replies and statistics are those that connections give on their own", .tags(.slow),
+    arguments: [false, true])
   func sameAsAlone(isDurable: Bool) async throws {
     let stages = [
       try await Stage(clients: 4, isDurable: isDurable), try await Stage(clients: 4, takesTurns: true),

@@ -5,6 +5,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 extension Stage {
   /// Sends requests, and checks that each reply contains a text, or equals one after `=`. Lengths are left out.

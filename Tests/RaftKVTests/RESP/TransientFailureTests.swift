@@ -5,6 +5,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftKVMachineSupport
 
 @Suite("How a Redis client learns of a problem that will pass")
 struct TransientFailureTests {

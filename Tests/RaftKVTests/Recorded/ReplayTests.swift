@@ -6,7 +6,7 @@ import Testing
 
 /// If one of these tests fails, a committed entry has changed its meaning. Keep the old behavior for old entries,
 /// through a property of `Rules`, and leave the recording alone.
-@Suite("Logs of released versions mean what they meant")
+@Suite("Logs of released versions mean what they meant", .tags(.slow))
 struct ReplayTests {
   @Test("entries of 0.2 give the same replies and the same state", arguments: Recording.all(of: "0.2.0"))
   func firstFormat(_ recording: Recording) throws {

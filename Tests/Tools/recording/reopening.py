@@ -106,7 +106,7 @@ def reopen(executable: Path, archive: Path) -> list[str]:
 
     with opened(executable, archive) as node:
         found = ask("at the start", expected["replies"])
-        eventually("level 11", lambda: node.status()["level"] >= 11)
+        eventually("level 12", lambda: node.status()["level"] >= 12)
         node.await_quiet_log()
         while is_converting(snapshot := snapshot_of(node)):
             node.await_quiet_log()

@@ -1,6 +1,6 @@
 import Dispatch
 import RaftCore
-import RaftKVSupport
+import RaftKVExport
 import RaftServer
 import RaftStore
 import RaftTransport

@@ -1,6 +1,6 @@
 import RaftCore
 import RaftKVClient
-import RaftKVSupport
+import RaftKVExport
 import RaftRDB
 
 /// The names of a source's keys, and its libraries, from a new copy of its data. A user who may be a replica can get

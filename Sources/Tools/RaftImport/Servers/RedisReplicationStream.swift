@@ -1,6 +1,6 @@
 import RaftCore
 import RaftKVClient
-import RaftKVSupport
+import RaftKVExport
 import RaftOperator
 import RaftProcess
 import RaftSystem

@@ -1,7 +1,7 @@
 import ArgumentParser
 import RaftCore
 import RaftKVClient
-import RaftKVSupport
+import RaftKVExport
 import RaftProcess
 import RaftRDB
 import RaftServer

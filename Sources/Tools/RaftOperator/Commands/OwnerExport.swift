@@ -1,7 +1,7 @@
 import RaftCore
 import RaftKVClient
+import RaftKVExport
 import RaftKVMachine
-import RaftKVSupport
 import RaftRDB
 
 /// Writes the keys and functions of an owner's namespace as a file that Redis loads.

@@ -1,7 +1,7 @@
 import RaftBackup
 import RaftCore
 import RaftKVClient
-import RaftKVSupport
+import RaftKVExport
 import RaftProcess
 import RaftServer
 import RaftStore
