@@ -17,13 +17,13 @@ demo: ## Start and try three nodes; SECURE=1 adds a cluster key
 demo-stop: ## Stop the nodes that `make demo` started
 	@Scripts/demo.sh stop
 
-test: ## Run the quick tests; ONLY=TEXT selects tests by name
+test: ## Run the quick tests; ONLY=TEXT builds and runs only the tests with that name
 	@Scripts/prerequisites.sh $(CLIENTS)
 	@Scripts/test.py $(if $(ONLY),--only $(ONLY))
 
 build: ## Build everything, for debugging
 	@Scripts/prerequisites.sh
-	swift build
+	swift build --build-system native
 
 format: ## Format all sources
 	swift format --in-place --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
@@ -139,7 +139,7 @@ test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk
 	@Scripts/prerequisites.sh python3 libsqlite3-dev
 	Scripts/build.sh --product raftnode
 	Scripts/build.sh --package-path Examples/ReplicatedSQLite --build-tests
-	swift test --package-path Examples/ReplicatedSQLite --skip-build --disable-xctest
+	swift test --build-system native --package-path Examples/ReplicatedSQLite --skip-build --disable-xctest
 	@Scripts/python.sh Tests/Scenarios/test-sqlite.py Examples/ReplicatedSQLite/.build/debug/ReplicatedSQLite $(ARGUMENTS)
 
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store, also as an owner; UNITS="type/hash" and ROLE=owner select some
@@ -178,12 +178,12 @@ soak: ## Simulate clusters with new seeds until interrupted, or until a rule is 
 soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory, log or database
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	RAFTNODE_TEST_LONG=1 SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
+	RAFTNODE_TEST_LONG=1 SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --build-system native --skip-build --disable-xctest --filter 'SoakTests'
 
 torture: ## Cut the power of disk-backed nodes while clients write, ROUNDS times (200)
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	RAFTNODE_TEST_LONG=1 TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
+	RAFTNODE_TEST_LONG=1 TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --build-system native --skip-build --disable-xctest --filter 'TortureTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
 	@Scripts/python.sh Tests/Tools/faults/faults.py --document .build/faults.md $(ARGUMENTS)

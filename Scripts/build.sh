@@ -4,6 +4,8 @@
 
 # The compiler allocates many small objects. With these, glibc keeps more of them at hand, and takes memory in huge pages.
 export GLIBC_TUNABLES=glibc.malloc.tcache_count=1000:glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
+# Our scripts read files that only the native build system writes, and only that one accepts the flags below.
+export RAFTNODE_NATIVE=1
 case " $* " in
   *" release "*) ;;
   *)
@@ -25,5 +27,5 @@ case " $* " in
     fi
     ;;
 esac
-exec swift build -debug-info-format none -Xswiftc -index-ignore-system-modules -Xswiftc -no-emit-module-separately-wmo \
-  -Xswiftc -driver-batch-size-limit -Xswiftc 200 "$@"
+exec swift build --build-system native -debug-info-format none -Xswiftc -index-ignore-system-modules \
+  -Xswiftc -no-emit-module-separately-wmo -Xswiftc -driver-batch-size-limit -Xswiftc 200 "$@"

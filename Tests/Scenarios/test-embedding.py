@@ -1,4 +1,4 @@
-"""Uses the library as a Swift server does: outside the checkout, from a git URL, beside other packages.
+"""Uses the library as a Swift server does: from a package of its own, beside other packages.
 
 It operates the example with the debug build of raftnode.
 """
@@ -20,6 +20,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from harness import examples
 from harness.cluster import eventually, free_ports
 from harness.operating import operate
 from harness.publishing import publish
@@ -93,31 +94,6 @@ def check_neighbours(folder: Path, raftnode: str) -> None:
     )
 
 
-def build(folder: Path) -> None:
-    subprocess.run(
-        [ROOT / "Scripts/build.sh", "--quiet", "--build-tests"], cwd=folder, check=True
-    )
-
-
-def build_service(folder: Path, raftnode: str) -> Path:
-    shutil.copytree(
-        ROOT / "Examples/JobService",
-        folder,
-        ignore=shutil.ignore_patterns(".build", "*.resolved"),
-    )
-    manifest = folder / "Package.swift"
-    local = '.package(name: "raftnode", path: "../..")'
-    expect(local in manifest.read_text(), f"the example's manifest lacks {local}")
-    # The example's tests of earlier releases are compiled against this build, and import the larger product.
-    manifest.write_text(
-        manifest.read_text()
-        .replace(local, raftnode)
-        .replace('"RaftTestCluster"', '"RaftTesting"')
-    )
-    build(folder)
-    return Path(shutil.copy(folder / ".build/debug/JobService", folder.parent))
-
-
 def check_worker(folder: Path) -> None:
     """Runs the example's test, and then again with a bug in its client. Only the example is compiled again."""
 
@@ -148,7 +124,7 @@ def check_worker(folder: Path) -> None:
     (folder / "Tests/WorkerTests.swift").write_text(
         test.replace(', idempotencyKey: "\\(number)"', "")
     )
-    build(folder)
+    examples.rebuild()
     seed_and_faults = re.compile(r"seed \d+(?=: the test has thrown)|\d+\.\d+ s: .*")
     first, second = (seed_and_faults.findall(run_test().stdout) for _ in range(2))
     expect(
@@ -487,27 +463,15 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     os.environ.pop("CI", None)
     os.environ.pop("RAFT_STRICT", None)
-    os.environ["WHOLE_MODULES"] = "1"
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
         folder = Path(name)
         if options.run:
             return check_service(options.run.resolve() / "JobService", folder)
-        raftnode = publish(folder / "raftnode")
-        check_neighbours(folder / "neighbours", raftnode)
-        executable = build_service(folder / "service", raftnode)
-        subprocess.run(
-            [
-                sys.executable,
-                "-m",
-                "api",
-                "--package",
-                "JobService",
-                folder / "service",
-            ],
-            check=True,
-        )
-        check_worker(folder / "service")
+        check_neighbours(folder / "neighbours", publish(folder / "raftnode"))
+        examples.build("JobService")
+        executable = Path(shutil.copy(examples.PRODUCTS / "JobService", folder))
+        check_worker(examples.FOLDER)
         if not options.build:
             return check_service(executable, folder)
         options.build.mkdir(parents=True, exist_ok=True)

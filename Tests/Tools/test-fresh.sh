@@ -47,7 +47,7 @@ write_steps() {
 apt-get purge --quiet --yes 'librocksdb*'
 if compgen -G '/usr/include/rocksdb' || compgen -G '/usr/lib/*/librocksdb*'; then exit 1; fi
 git init --quiet
-Scripts/python.sh Tests/Scenarios/test-without-rocksdb.py
+Scripts/python.sh Tests/Scenarios/test-readme.py native debug
 STEPS
 }
 

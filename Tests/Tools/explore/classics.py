@@ -63,7 +63,8 @@ def run(arguments, seconds):
 
 def build():
     """Builds the copy in its current state."""
-    is_built, text = run(["swift", "build", "--configuration", "release", "--product", "classics"], BUILD_SECONDS)
+    is_built, text = run(["swift", "build", "--build-system", "native", "--configuration", "release", "--product", "classics"],
+                         BUILD_SECONDS)
     if not is_built:
         sys.exit("\n".join([line for line in text.splitlines() if "error:" in line] or [text]))
 

@@ -22,7 +22,7 @@ memory=${MEMORY_MIB:-$((data + log + 256 + 3 * 512 + 256))}
 folder=${PROGRAMS:-}
 if [ -z "$folder" ]; then
   for product in raftnode raftfuzz; do Scripts/build.sh --configuration "$configuration" --product "$product"; done
-  folder=$(swift build --configuration "$configuration" --show-bin-path)
+  folder=$(swift build --build-system native --configuration "$configuration" --show-bin-path)
 fi
 raftnode=${RAFTNODE:-$folder/raftnode}
 if [ "$limits" = memory ]; then

@@ -7,8 +7,8 @@ shift 2
 [ $# -gt 0 ] || set -- json resp http peer call tls rdb path
 
 folder=.build-fuzz
-swift build --configuration release --sanitize=address --scratch-path "$folder" --product raftfuzz
-program=$(swift build --configuration release --sanitize=address --scratch-path "$folder" --show-bin-path)/raftfuzz
+swift build --build-system native --configuration release --sanitize=address --scratch-path "$folder" --product raftfuzz
+program=$(swift build --build-system native --configuration release --sanitize=address --scratch-path "$folder" --show-bin-path)/raftfuzz
 # Swift keeps caches until the program exits, which aren't leaks. Recording a stack for each allocation takes a fifth
 # of the time, and only adds to a report: the command that repeats a failed block records them.
 export ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=64:malloc_context_size=0
