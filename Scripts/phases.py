@@ -3,25 +3,26 @@
 import re
 import sys
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
+DEBUG = ".build/debug/raftnode"
 RELEASE = ".build/release/raftnode"
 # The executable that we ship has another allocator than a plain build, so the soaks and the tests of memory run on it.
 SHIPPED = ".build/bundle/bin/raftnode"
-SQLITE = "Examples/ReplicatedSQLite"
-NIO = "Examples/NIOTransport"
+# The examples that need other packages share this build.
+EXAMPLES = ".build/examples/.build/debug"
 
 # These tests need modules, packages and programs that no others do, which take minutes to build.
 LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftServiceTests")
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftStyleTests")
 # The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
-PARTS = {"RaftKVTests": 5, "RaftReplicaTests": 2}
+PARTS = {"RaftKVMachineTests": 2, "RaftKVTests": 3}
 # The end-to-end suites that run in another phase than `processes`.
-PHASE_OF_SUITE = {"FuzzTests": "compute", "ReadmePackageTests": "build-more", "SoakTests": "soaks"}
+PHASE_OF_SUITE = {"FuzzTests": "compute", "SoakTests": "soaks"}
 # These move much data, or wait for long timers.
 SLOWEST = "Alert Credential DamagedState Deployment Newcomer ProvidedVolume RealSize WideComparison"
 PHASE_OF_SUITE |= {f"{name}Tests": "processes-more" for name in SLOWEST.split()}
@@ -33,10 +34,15 @@ MEMORY_LIMIT = "test_memory_limit"
 CONVERSION = "test_conversion"
 # It follows the newest Redis and Valkey, whose next release would fail an unrelated change.
 NEWER_REDIS = "test_newer_redis"
-# Each takes minutes on two slow cores.
-LONG_SCENARIOS = [
-    f"test_{name}" for name in "provision failing_over splitting members disasters undo procedures listeners".split()
-]
+# The scenarios of every change. They are quick with a debug build.
+BASIC_SCENARIOS = ("test_client_failover", "test_passes")
+BASIC_SEEDS = {
+    "clusters": "1..6 --ticks 2000",
+    "nodes": "nodes --from 1 --seeds 2 --until-failure",
+    "backups": "backups --from 1 --seeds 2 --until-failure",
+    "overload": "overload --from 4 --seeds 2 --until-failure",
+    "sites": "sites --from 0 --seeds 1 --until-failure",
+}
 IMPORTS = (
     "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
     "busy full_buffer crash functions high_database dead_leader cut_load planted early_client shards_in_turn "
@@ -58,6 +64,8 @@ class Check:
     seconds_max: int = 600
     # The name of a check that must pass first.
     after: str | None = None
+    # The file that it builds, if other commands build that too.
+    product: str | None = None
 
 
 def module_of(folder: str) -> str:
@@ -73,7 +81,7 @@ def declared_traits() -> dict[tuple[str, str, str], set[str]]:
         pattern = r"@(Suite|Test)\b(.*?)\s(?:struct|class|enum|func) (\w+)\s*[({:]"
         for kind, arguments, name in re.findall(pattern, path.read_text(), re.S):
             suite = name if kind == "Suite" else suite
-            words = re.findall(r"[\s(]\.(long|realTime|heavy)\b", arguments.partition("arguments:")[0])
+            words = re.findall(r"[\s(]\.(long|slow|realTime|heavy)\b", arguments.partition("arguments:")[0])
             traits[module, suite, name if kind == "Test" else ""] = set(words)
     return traits
 
@@ -89,7 +97,8 @@ class Test:
         self.traits = self.own_traits | declared_traits().get((self.module, self.suite, ""), set())
         self.has_processes = ".EndToEnd/" in name
         self.is_long = "long" in self.traits or self.module in map(module_of, LONG_FOLDERS)
-        self.phase = "processes" if self.has_processes or "realTime" in self.traits else "compute-more"
+        self.is_slow = "slow" in self.traits and not self.is_long
+        self.phase = "processes" if self.has_processes or "realTime" in self.traits else "compute"
         if self.has_processes:
             self.phase = PHASE_OF_SUITE.get(self.suite, self.phase)
 
@@ -112,14 +121,18 @@ def suites(tests: Iterable[Test], store: str = "", sockets: str = "", after: str
             pattern = "^(" + "|".join(re.escape(test.name) for test in members[part::count]) + ")"
             command = [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", pattern]
             label = ", ".join(filter(None, [name, f"part {part + 1}" * (count > 1), store, sockets]))
-            is_calm = name in CALM_MODULES or members[0].phase == "build-more"
-            checks.append(Check(label, command, environment, is_calm, after=after))
+            checks.append(Check(label, command, environment, name in CALM_MODULES, after=after))
     return checks
 
 
 def tool(name: str, command: str, after: str | None = None, is_calm: bool = True) -> Check:
     """A build or a computation, which may fetch packages."""
     return Check(name, command.split(), is_calm=is_calm, is_isolated=False, seconds_max=3_000, after=after)
+
+
+def builder(name: str, command: str, product: str, after: str | None = None) -> Check:
+    """A build that other checks wait for."""
+    return replace(tool(name, command, after, is_calm=False), product=product)
 
 
 def scenario(name: str, command: str, seconds_max: int = 600) -> Check:
@@ -131,9 +144,23 @@ def pytest(name: str, marks: str = "not heavy", executable: str = RELEASE) -> Ch
     return Check(name + ", heavy" * (marks == "heavy"), command, {"RAFTNODE": str(ROOT / executable)})
 
 
+def basics(tests: list[Test]) -> list[Check]:
+    """What every change needs besides `make test`. It all runs on the debug build."""
+    built = tool("debug build of raftsim", "Scripts/build.sh --product raftsim", is_calm=False)
+    packages = tool("Python packages", "Scripts/install-python.sh python", is_calm=False)
+    return [
+        built,
+        packages,
+        tool("lint", "make lint"),
+        *suites((test for test in tests if test.is_slow), after=built.name),
+        *(tool(f"seeds of {name}", f".build/debug/raftsim {words}", built.name) for name, words in BASIC_SEEDS.items()),
+        *(replace(pytest(name, executable=DEBUG), after=packages.name) for name in BASIC_SCENARIOS),
+    ]
+
+
 def build(_: list[Test]) -> list[Check]:
     return [
-        tool("debug build", "Scripts/build.sh --build-tests", is_calm=False),
+        builder("debug build", "Scripts/build.sh --build-tests", str(BINARY)),
         tool("allocations", "Tests/Tools/test-release.sh allocations"),
     ]
 
@@ -141,12 +168,15 @@ def build(_: list[Test]) -> list[Check]:
 def compute(tests: list[Test]) -> list[Check]:
     own = [test for test in tests if test.is_long and test.phase == "compute"]
     built = "release builds"
+    units = suites(test for test in own if not test.has_processes)
     return [
-        tool(built, "Tests/Tools/test-release.sh build raftnode raftfuzz raftbench-sketches", is_calm=False),
+        builder(built, "Tests/Tools/test-release.sh build raftnode raftfuzz raftsim raftbench-sketches", RELEASE),
         tool("sketches", ".build/release/raftbench-sketches --elements 1000000", built),
         tool("async frames", f"Tests/Tools/check-frames.py {RELEASE}", built),
-        *suites(own, "database", after=built),
-        tool("lint", "make lint"),
+        *suites((test for test in own if test.has_processes), "database", after=built),
+        tool("simulations", "Tests/Tools/test-release.sh simulations", built),
+        *(replace(check, is_calm=True) for check in units),
+        tool("API", "make api BUILT=1", built),
     ]
 
 
@@ -158,49 +188,29 @@ def processes(tests: list[Test]) -> list[Check]:
     return [
         scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
         scenario("imports", f"test-importing.py {RELEASE} {IMPORTS}"),
-        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION, NEWER_REDIS, *LONG_SCENARIOS)),
+        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION, NEWER_REDIS)),
         *suites((test for test in own if test.has_processes), "database"),
         *suites(test for test in own if test.is_long and not test.has_processes),
         *suites((test for test in shells if not test.is_long), sockets="dispatch"),
     ]
 
 
-def compute_more(tests: list[Test]) -> list[Check]:
-    """With these, the usual phases would take over 90 minutes on two slow cores."""
-    checks = suites(test for test in tests if test.is_long and test.phase == "compute-more")
-    for check in checks:
-        check.is_calm = True
-    built = "release build of raftsim"
-    return [
-        tool(built, "Tests/Tools/test-release.sh build raftsim", is_calm=False),
-        tool("simulations", "Tests/Tools/test-release.sh simulations", built),
-        *checks,
-        tool("API", "make api BUILT=1", built),
-    ]
-
-
-def scenarios(_: list[Test]) -> list[Check]:
-    return [pytest(name) for name in LONG_SCENARIOS]
-
-
 def costs(_: list[Test]) -> list[Check]:
     return [tool("costs", f"Benchmarks/bench.sh costs --raftnode {RELEASE} --check")]
 
 
-def build_more(tests: list[Test]) -> list[Check]:
-    released = "Scripts/python.sh -m api --package"
+def build_more(_: list[Test]) -> list[Check]:
+    example, readme = "Scripts/python.sh -m harness.examples", "Scripts/python.sh Tests/Scenarios/test-readme.py"
+    builds = [f"{system} {kind}" for system in ("native", "swiftbuild") for kind in ("debug", "release")]
     return [
         tool("build for sanitizers", "Tests/Tools/test-sanitized.sh --build address thread"),
         tool("build for upgrades", "Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode --build"),
         tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
-        tool("build for SQLite", f"Scripts/build.sh --package-path {SQLITE} --build-tests"),
-        tool("released SQLite", f"{released} ReplicatedSQLite {SQLITE}", "build for SQLite"),
-        tool("build for NIO", f"Scripts/build.sh --package-path {NIO}"),
-        tool("released NIO", f"{released} NIOTransport {NIO}", "build for NIO"),
-        tool("build without RocksDB", "Scripts/python.sh Tests/Scenarios/test-without-rocksdb.py --build .build/plain"),
+        tool("build for NIO", f"{example} NIOTransport", "build for embedding"),
+        tool("build for SQLite", f"{example} ReplicatedSQLite", "build for NIO"),
+        *(tool(f"README, {build}", f"{readme} {build}") for build in builds),
         tool("build for distribution", "make dist BUILT=1"),
         tool("coverage", "make fuzz-coverage"),
-        *suites(test for test in tests if test.phase == "build-more"),
     ]
 
 
@@ -215,7 +225,8 @@ def upgrades(_: list[Test]) -> list[Check]:
     trust = scenario("upgrade with trust", "upgrade-with-trust.py .build/debug/raftnode")
     trust.after = "releases"
     rolling = scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000)
-    return [rolling, pytest(CONVERSION), pytest("test_default_store", "heavy"), comparison, trust]
+    names = ("test_default_store", "test_fatal_command")
+    return [rolling, pytest(CONVERSION), *(pytest(name, "heavy") for name in names), comparison, trust]
 
 
 def packages(_: list[Test]) -> list[Check]:
@@ -223,12 +234,11 @@ def packages(_: list[Test]) -> list[Check]:
     sys.path.append(str(ROOT / "Tests/Tools"))
     from harness.cluster import free_ports
 
-    program = f"{SQLITE}/.build/debug/ReplicatedSQLitePackageTests.xctest"
+    program = f"{EXAMPLES}/ReplicatedSQLitePackageTests.xctest"
     return [
         scenario("embedding", "test-embedding.py --run .build/embedding"),
-        scenario("without RocksDB", "test-without-rocksdb.py --run .build/plain"),
         tool("distribution", "make --assume-old=dist test-dist BUILT=1", is_calm=False),
-        Check("NIO", [f"{NIO}/.build/debug/NIOTransport", *(f"127.0.0.1:{port}" for port in free_ports(3))]),
+        Check("NIO", [f"{EXAMPLES}/NIOTransport", *(f"127.0.0.1:{port}" for port in free_ports(3))]),
         Check("SQLite", [program, "--testing-library", "swift-testing", "--no-parallel"]),
     ]
 
@@ -274,5 +284,5 @@ def soaks(tests: list[Test]) -> list[Check]:
     return [*first, *second, last]
 
 
-MORE = (compute_more, scenarios, costs, build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
-PHASES = {phase.__name__.replace("_", "-"): phase for phase in (build, compute, processes, *MORE)}
+MORE = (build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
+PHASES = {phase.__name__.replace("_", "-"): phase for phase in (basics, build, compute, processes, costs, *MORE)}

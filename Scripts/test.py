@@ -8,8 +8,9 @@
   test.py --jobs REGEX only the jobs whose names match
   test.py --rounds N   the same again, N times in a row, until one fails
 
-`make test` leaves out the tests with the trait `.long`, and doesn't build those in LONG_FOLDERS. Each suite is a process,
-with its own network where permitted. Logs are in .build/tests.
+`make test` leaves out the tests that are marked as `long` or `slow`, and doesn't build those in LONG_FOLDERS. Each suite is a process,
+with its own network where permitted. Logs are in .build/tests. If RAFT_SOURCE has the digest that passes.py prints, the
+jobs that have passed for that source don't run again.
 """
 
 import argparse
@@ -25,15 +26,17 @@ import sys
 import threading
 import time
 
+from passes import Passes
 from phases import BINARY, LONG_FOLDERS, PHASES, ROOT, Test, module_of, suites
 
 LOGS = ROOT / ".build/tests"
 FOLDERS = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
+QUICK_FOLDERS = [folder for folder in FOLDERS if folder not in LONG_FOLDERS]
 # `make test-long` leaves out the jobs that have targets of their own.
 LONG_JOBS = r"^(?!API$|lint$|coverage$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
 FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RecordedFileTests",
-         "RaftKVTests", "RaftStoreTests", "RaftReplicaTests", "RaftSimulationTests", "Raft",
+         "seeds of sites", "RaftKVTests", "RaftKVMachineTests", "RaftStoreTests", "RaftReplicaTests", "RaftSimulationTests", "Raft",
          "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "RedisLimitTests", "TortureTests", "VerifyTests", "SecurityTests", "MixedClientTests", "BackupTests",
          "JoinTests", "WatchTests", "FailureTests", "RestartTests")
@@ -45,7 +48,7 @@ LANES = {"calm": PROCESSORS, "other": 2 * PROCESSORS}
 class Job:
     """A command that runs in parallel with others, and its result. It waits for the job `after`."""
 
-    def __init__(self, check, prefix, logs):
+    def __init__(self, check, prefix, logs, passes):
         self.after = None
         self.name = check.name
         self.command = prefix * check.is_isolated + check.command
@@ -57,9 +60,15 @@ class Job:
         self.log = logs / (re.sub(r"[^\w.-]+", "-", self.name) + ".log")
         self.status = self.problem = self.group = None
         self.seconds = self.processor_seconds = 0.0
+        self.passes, self.product = passes, check.product
+        # The number of its tests, if it has passed in an earlier run.
+        self.earlier = passes.count(self.log.stem, self.product)
 
     def run(self):
-        """Runs the command, unless the job that it needs has failed."""
+        """Runs the command, unless it has passed earlier, or the job that it needs has failed."""
+        if self.earlier is not None:
+            self.status = 0
+            return
         self.problem = f"not run, because '{self.after.name}' failed" if self.after and self.after.status else None
         try:
             if not self.problem:
@@ -93,9 +102,15 @@ class Job:
             self.group = None
         self.seconds = time.monotonic() - start
         self.processor_seconds = usage.ru_utime + usage.ru_stime
+        passed, failed = self.counts
+        # A skipped test may get its requirement before the next run.
+        if not failed and not self.skipped:
+            self.passes.note(self.log.stem, passed, self.product)
 
     @property
     def text(self):
+        if self.earlier is not None:
+            return f"Test run with {self.earlier} tests"
         return self.problem or self.log.read_text(errors="replace")
 
     @property
@@ -143,13 +158,10 @@ def build(options: argparse.Namespace) -> bool:
     if options.only:
         folders = [folder for folder in FOLDERS if any(may_have(folder, text) for text in options.only)]
     else:
-        folders = [folder for folder in FOLDERS if folder not in LONG_FOLDERS]
+        folders = QUICK_FOLDERS
     if not folders:
         sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
     goals = [["--product", BINARY.stem]]
-    if "RaftServerTests" in folders and "RaftReplicaTests" not in folders:
-        # They share its state machines and clusters.
-        folders.append("RaftReplicaTests")
     if "EndToEndTests" in folders:
         folders, goals = [*folders, "SmokeTests"], [["--build-tests"]]
     elif "SmokeTests" in folders and "RaftNodeTests" not in folders:
@@ -168,7 +180,7 @@ def run_bundle(options: argparse.Namespace) -> int:
     # A process starts with 256 files there.
     files, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(files, min(most, 10_240)), most))
-    command = ["swift", "test", "--skip-build", "--disable-xctest", "--no-parallel"]
+    command = ["swift", "test", "--build-system", "native", "--skip-build", "--disable-xctest", "--no-parallel"]
     command += [f"--filter={re.escape(text)}" for text in options.only]
     long = {"RAFTNODE_TEST_LONG": "1"} if options.only else {}
     return subprocess.run(command, cwd=ROOT, env={**os.environ, **long}).returncode
@@ -180,14 +192,15 @@ def all_tests():
     return [Test(name) for name in listing.stdout.splitlines()]
 
 
-def plan(options, phase):
+def plan(options, phase, passes):
     """The jobs to run."""
     if phase != "build" and not BINARY.exists():
         sys.exit("the tests aren't built: run '.ci/run build'")
     tests = [] if phase == "build" else all_tests()
     if phase:
         # `make test` links the same program with fewer tests.
-        if tests and not set(map(module_of, FOLDERS)) <= {test.module for test in tests}:
+        needed = QUICK_FOLDERS if phase == "basics" else FOLDERS
+        if tests and not set(map(module_of, needed)) <= {test.module for test in tests}:
             sys.exit("only some tests are built: run '.ci/run build'")
         checks = PHASES[phase](tests)
     elif options.only:
@@ -195,13 +208,13 @@ def plan(options, phase):
         if not checks:
             sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
     else:
-        checks = suites(test for test in tests if not test.is_long)
+        checks = suites(test for test in tests if not test.is_long and not test.is_slow)
     checks = [check for check in checks if re.search(options.jobs, check.name)]
     if not checks:
         sys.exit(f"no job has a name that matches {options.jobs}")
     prefix, logs = network(), LOGS / phase
     logs.mkdir(parents=True, exist_ok=True)
-    jobs = [Job(check, prefix, logs) for check in checks]
+    jobs = [Job(check, prefix, logs, passes) for check in checks]
     for job, check in zip(jobs, checks):
         job.after = next((other for other in jobs if other.name == check.after), None)
     return jobs
@@ -233,7 +246,8 @@ def run(jobs):
                 changed.notify_all()
                 passed, failed = job.counts
                 mark = "ok    " if failed == 0 else "FAILED"
-                print(f"{mark} {job.seconds:6.1f} s, processor {job.processor_seconds:5.1f} s  {job.name}: {passed} passed"
+                times = f"{job.seconds:6.1f} s, processor {job.processor_seconds:5.1f} s"
+                print(f"{mark} {times if job.earlier is None else 'in an earlier run'.ljust(27)}  {job.name}: {passed} passed"
                       + f", {failed} failed" * (failed > 0), flush=True)
 
     workers = [threading.Thread(target=work, args=(lane,), daemon=True)
@@ -264,7 +278,7 @@ def report(jobs, seconds):
     skipped = [f"  {job.name}: {test}" for job in jobs for test in job.skipped]
     if skipped:
         print("\nSkipped, because a requirement is missing:", *skipped, sep="\n")
-    slowest = sorted((test for job in jobs for test in job.tests), reverse=True)[:10]
+    slowest = sorted((test for job in jobs if job.earlier is None for test in job.tests), reverse=True)[:10]
     print("\nThe slowest tests:")
     for duration, name in slowest:
         print(f"{duration:8.1f} s  {name}")
@@ -287,8 +301,16 @@ def main():
         sys.exit(run_bundle(options))
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     phases = [options.phase or ""]
+    # The jobs don't inherit it, because some of them run this script.
+    source = os.environ.pop("RAFT_SOURCE", None)
+    whole = Passes(source, "")
+    # Its build would link the test program again, without the long tests.
+    if not options.phase and (count := whole.count("quick")) is not None:
+        print(f"ok     in an earlier run: make test\n{count} passed, 0 failed")
+        return
     if options.long and not options.only:
-        phases = [name for name in PHASES if name not in ("costs", "sanitizers", "upgrades", "kubernetes")]
+        left_out = ("basics", "build", "costs", "sanitizers", "upgrades", "kubernetes")
+        phases = ["build", "basics", *(name for name in PHASES if name not in left_out)]
         options.jobs = LONG_JOBS
     elif not options.phase and not build(options):
         sys.exit(1)
@@ -296,11 +318,13 @@ def main():
         if options.rounds > 1:
             print(f"\nround {number + 1} of {options.rounds}")
         for phase in phases:
-            jobs = plan(options, phase)
+            jobs = plan(options, phase, Passes(source, phase or "test"))
             start = time.monotonic()
             run(jobs)
             if not report(jobs, time.monotonic() - start):
                 sys.exit(1)
+    if not options.phase and not any(job.skipped for job in jobs):
+        whole.note("quick", sum(job.counts[0] for job in jobs))
 
 
 if __name__ == "__main__":

@@ -32,7 +32,8 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/prepare
       - run: .ci/run
-      - run: .ci/run compute-more scenarios
+      - run: .ci/run build compute processes
+        if: github.ref_type == 'tag'
 
   # This job has never run. A release has no files for macOS, so a tag doesn't wait for it.
   macos:

@@ -19,7 +19,7 @@ class Mac:
         self.root, self.tools = root, root / "bin"
         self.tools.mkdir()
         (root / "Scripts").mkdir()
-        for name in ("prerequisites.sh", "demo.sh", "build.sh", "test.py", "phases.py"):
+        for name in ("prerequisites.sh", "demo.sh", "build.sh", "test.py", "phases.py", "passes.py"):
             shutil.copy(SCRIPTS / name, root / "Scripts")
         for name in ("cat", "dirname", "mkdir", "rm", "sleep", "tail", "tr", "wc"):
             (self.tools / name).symlink_to(shutil.which(name) or name)
@@ -69,7 +69,8 @@ def test_bundle(mac: Mac) -> None:
     mac.add_tests(EndToEndTests="JoinTests")
     program = (sys.executable, "-c", "import platform, test; platform.system = lambda: 'Darwin'; test.main()")
     build, run = mac.run(*program, "--only", "JoinTests").splitlines()
-    assert build.startswith("swift build ") and re.fullmatch("swift test --skip-build .* --filter=JoinTests", run)
+    assert build.startswith("swift build --build-system native ")
+    assert re.fullmatch("swift test --build-system native --skip-build .* --filter=JoinTests", run)
     mac.add(swift='[ "$1" = build ]')
     mac.run(*program, status=1)
 
