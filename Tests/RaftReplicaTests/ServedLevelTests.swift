@@ -93,12 +93,12 @@ struct OutdatedPeerTests {
   }
 
   /// Runs `body` while the last member answers handshakes at level 11.
-  private func besideOldPeer(_ body: () async throws -> Void) async throws {
+  private func besideOldPeer(isInMemory: Bool = false, _ body: () async throws -> Void) async throws {
     let transport = DispatchTransport(loop: EventLoop(), seed: 1)
     let endpoint = try Endpoint(addresses[2])
     let identity = LocalIdentity(
-      node: NodeID(3), boot: 1, cluster: ClusterID(9), address: addresses[2], founders: [], store: .durable,
-      level: 11)
+      node: NodeID(3), boot: 1, cluster: ClusterID(9), address: addresses[2], founders: [],
+      store: isInMemory ? .memory : .durable, level: 11)
     try transport.loop.run {
       transport.setIdentity(identity)
       return Result { try transport.listen(on: endpoint) }
@@ -142,14 +142,17 @@ struct OutdatedPeerTests {
     for replica in replicas { await replica.stop() }
   }
 
-  @Test("an empty replica stops instead of joining")
-  func joining() async throws {
+  @Test(
+    "an empty replica stops instead of joining, and advises no stop that would lose data",
+    arguments: [false, true])
+  func joining(isInMemory: Bool) async throws {
     defer { folder.remove() }
-    try await besideOldPeer {
+    try await besideOldPeer(isInMemory: isInMemory) {
       let replica = try await start(0, peers: [addresses[2]])
       await #expect(throws: ReplicaError.notExecuted(.stopping)) { try await replica.ready() }
       let reason = await replica.events.first { if case .tooOld = $0 { true } else { false } }
-      #expect(reason?.description.contains("or stop all nodes first") == true)
+      #expect(reason?.description.contains("or stop all nodes first") == !isInMemory)
+      #expect(reason?.description.contains("would lose the data") == isInMemory)
       await replica.stop()
     }
   }

@@ -103,8 +103,11 @@ public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
   package var isPeerOutdated = false
 
   /// What to do about a feature level that is too low.
-  package static let adviceOnOldLevel =
-    "finalize the upgrade on version 0.10 (all nodes run it without --hold-level), or stop all nodes first"
+  package static func adviceOnOldLevel(isInMemory: Bool) -> String {
+    "finalize the upgrade on version 0.10 (all nodes run it without --hold-level), "
+      + (isInMemory
+        ? "because stopping all nodes would lose the data in their memory" : "or stop all nodes first")
+  }
 
   /// A refusal is all that passes between the two sides of a failover, and this is how each learns of the other.
   package struct PeerCluster: Hashable, Sendable {

@@ -197,7 +197,8 @@ extension LocalIdentity {
     var refusal = Refusal(
       .incompatibleVersion,
       "\(other.address) announces feature level \(other.level), but \(address) needs level \(peerLevelMin) or higher: "
-        + "\(Refusal.adviceOnOldLevel). If the others are upgraded already, upgrade \(other.address) too")
+        + Refusal.adviceOnOldLevel(isInMemory: other.store == .memory)
+        + ". If the others are upgraded already, upgrade \(other.address) too")
     refusal.isPeerOutdated = true
     return refusal
   }

@@ -1,4 +1,4 @@
-import RaftTransport
+import RaftStateMachine
 
 extension ReplicaOptions {
   /// The faults of the options that name feature levels.
@@ -13,6 +13,6 @@ extension ReplicaOptions {
     guard let heldLevel, heldLevel < FeatureLevel.lowestServed else { return nil }
     return
       "\(name) is \(heldLevel), but this version serves only feature level \(FeatureLevel.lowestServed) or higher: "
-      + "\(Refusal.adviceOnOldLevel). Then hold level \(FeatureLevel.lowestServed), or none"
+      + "finalize the upgrade on version 0.10 first. Then hold level \(FeatureLevel.lowestServed), or none"
   }
 }
