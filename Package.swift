@@ -57,6 +57,11 @@ func name(_ path: String) -> String {
 let wholeModule =
   Context.environment["RAFTNODE_NATIVE"] == nil
   ? [] : ["-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode"]
+
+/// Compiles a module as a whole also in a debug build. That takes a quarter less time, and two fifths less for tests,
+/// whose macros are otherwise expanded twice. But an edit compiles the module again.
+let asWhole = SwiftSetting.unsafeFlags(wholeModule, .when(configuration: .debug))
+
 let optimizedWithAssertions = ["-O", "-assert-config", "Debug"]
 
 /// Returns the settings with which a module saves time in builds and tests.
@@ -65,8 +70,11 @@ func shortcuts(_ path: String) -> [SwiftSetting] {
   if name(path) == "RaftSystem" {
     return [.unsafeFlags(optimizedWithAssertions + wholeModule, .when(configuration: .debug))]
   }
+  guard let edited = Context.environment["RAFTNODE_EDITED"] else {
+    // In these, an edit compiles only the files that it affects. The others take seconds as a whole.
+    return ["RaftReplica", "RaftKVMachine", "RaftKV", "RaftOperator"].contains(name(path)) ? [] : [asWhole]
+  }
   // For `make optimized`: an edit in the named module compiles only its own file, and the subcommands compile quickly.
-  guard let edited = Context.environment["RAFTNODE_EDITED"] else { return [] }
   if name(path) == edited {
     return [.unsafeFlags(["-no-whole-module-optimization", "-incremental", "-enable-batch-mode"])]
   }
@@ -99,10 +107,6 @@ func program(_ path: String, _ imports: String) -> Target {
     name: name(path), dependencies: dependencies(imports), path: path,
     swiftSettings: settings + shortcuts(path) + instruments(path))
 }
-
-/// Compiles a module as a whole also in a debug build. That takes two fifths less time for tests, whose macros are
-/// otherwise expanded twice, but an edit compiles the module again.
-let asWhole = SwiftSetting.unsafeFlags(wholeModule, .when(configuration: .debug))
 
 /// Keep a module of tests small: the time for its macros grows with the square of their number.
 ///
@@ -330,7 +334,11 @@ let package = Package(
     tests("KVMachineSupport", "RaftCore RaftStore RaftKVMachine RaftKVSupport"),
     tests(
       "RaftKVMachineTests",
-      "RaftCore RaftStore RaftKVMachine RaftJSON RaftText RaftRDB RaftDigest RaftSystem RaftKVModel RaftKVSupport RaftKVMachineSupport",
+      "RaftCore RaftStore RaftKVMachine RaftJSON RaftText RaftRDB RaftDigest RaftSystem RaftKVModel RaftKVSupport RaftKVMachineSupport"
+    ),
+    tests(
+      "RaftKVCommandTests",
+      "RaftCore RaftStore RaftKVMachine RaftJSON RaftText RaftRDB RaftDigest RaftSystem RaftKVSupport RaftKVMachineSupport",
       exclude: ["Transcripts"]),
     tests(
       "RaftKVTests",

@@ -11,20 +11,25 @@ import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
+CHANGED = "the source has changed during the run, so start it again"
 
 
-def source_digest() -> str:
-    """Covers the names, modes and contents of all files that git doesn't ignore, whether or not they are committed."""
+def source_files() -> list[Path]:
+    """All files that git doesn't ignore, whether or not they are committed."""
     names = subprocess.check_output(["git", "ls-files", "-coz", "--exclude-standard"], cwd=ROOT, text=True)
-    digest = hashlib.sha256()
-    for name in sorted(set(names.split("\0"))):
-        if (path := ROOT / name).is_file():
-            digest.update(f"{name}\0{os.access(path, os.X_OK)}\0".encode() + hashlib.sha256(path.read_bytes()).digest())
-    return digest.hexdigest()
+    return [ROOT / name for name in sorted(set(names.split("\0"))) if (ROOT / name).is_file()]
 
 
-def modified(product: str | None) -> int | None:
-    return (ROOT / product).stat().st_mtime_ns if product and (ROOT / product).exists() else None
+def digest(facts: list[object]) -> str:
+    return hashlib.sha256(repr(facts).encode()).hexdigest()
+
+
+def contents(files: list[Path]) -> str:
+    return digest([(path, os.access(path, os.X_OK), hashlib.sha256(path.read_bytes()).digest()) for path in files])
+
+
+def times(files: list[Path]) -> str:
+    return digest([path.exists() and path.stat().st_mtime_ns for path in files])
 
 
 class Passes:
@@ -33,28 +38,37 @@ class Passes:
     def __init__(self, source: str | None, phase: str) -> None:
         self.source = source
         self.folder = ROOT / ".build/passed" / (source or "") / phase
-        if source:
-            for other in ROOT.glob(".build/passed/*"):
-                if other.name != source:
-                    shutil.rmtree(other)
-            self.folder.mkdir(parents=True, exist_ok=True)
+        self.files = source_files() if source else []
+        self.times = times(self.files)
+        if not source:
+            return
+        if source != contents(self.files):
+            raise SystemExit(CHANGED)
+        for other in ROOT.glob(".build/passed/*"):
+            if other.name != source:
+                shutil.rmtree(other)
+        self.folder.mkdir(parents=True, exist_ok=True)
 
-    def count(self, job: str, product: str | None = None) -> int | None:
+    @property
+    def is_outdated(self) -> bool:
+        """Whether a file was saved during this phase. A job may then have seen parts of two sources."""
+        return self.times != times(self.files)
+
+    def count(self, job: str, is_build: bool) -> int | None:
         """The number of tests with which a job has passed, or None if it has to run.
 
-        A build has to run again if its product has changed, because another source may have been built in its place."""
+        After an edit that was taken back, a build runs again, because the edit may have been built in its place."""
         if not self.source or not (path := self.folder / job).exists():
             return None
-        count, time = json.loads(path.read_text())
-        return int(count) if time == modified(product) else None
+        count, then = json.loads(path.read_text())
+        return None if is_build and then != self.times else int(count)
 
-    def note(self, job: str, count: int, product: str | None = None) -> None:
-        # After an edit, the job may have seen parts of two sources.
-        if self.source and self.source == source_digest():
+    def note(self, job: str, count: int) -> None:
+        if self.source and not self.is_outdated:
             draft = self.folder / f"{job}.new"
-            draft.write_text(json.dumps([count, modified(product)]))
+            draft.write_text(json.dumps([count, self.times]))
             draft.replace(self.folder / job)
 
 
 if __name__ == "__main__":
-    print(source_digest())
+    print(contents(source_files()))

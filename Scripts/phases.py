@@ -18,9 +18,11 @@ EXAMPLES = ".build/examples/.build/debug"
 
 # These tests need modules, packages and programs that no others do, which take minutes to build.
 LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftServiceTests")
+# These are about the repository and the command line. Like slow tests, they wait for `.ci/run`.
+SLOW_FOLDERS = ("StyleTests", "RaftNodeTests", "RaftOperatorTests", "RaftBenchTests")
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftStyleTests")
 # The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
-PARTS = {"RaftKVMachineTests": 2, "RaftKVTests": 3}
+PARTS = {"RaftKVTests": 3}
 # The end-to-end suites that run in another phase than `processes`.
 PHASE_OF_SUITE = {"FuzzTests": "compute", "SoakTests": "soaks"}
 # These move much data, or wait for long timers.
@@ -64,8 +66,8 @@ class Check:
     seconds_max: int = 600
     # The name of a check that must pass first.
     after: str | None = None
-    # The file that it builds, if other commands build that too.
-    product: str | None = None
+    # Other checks use what it leaves. See passes.py.
+    is_build: bool = False
 
 
 def module_of(folder: str) -> str:
@@ -97,7 +99,7 @@ class Test:
         self.traits = self.own_traits | declared_traits().get((self.module, self.suite, ""), set())
         self.has_processes = ".EndToEnd/" in name
         self.is_long = "long" in self.traits or self.module in map(module_of, LONG_FOLDERS)
-        self.is_slow = "slow" in self.traits and not self.is_long
+        self.is_slow = not self.is_long and ("slow" in self.traits or self.module in map(module_of, SLOW_FOLDERS))
         self.phase = "processes" if self.has_processes or "realTime" in self.traits else "compute"
         if self.has_processes:
             self.phase = PHASE_OF_SUITE.get(self.suite, self.phase)
@@ -130,9 +132,8 @@ def tool(name: str, command: str, after: str | None = None, is_calm: bool = True
     return Check(name, command.split(), is_calm=is_calm, is_isolated=False, seconds_max=3_000, after=after)
 
 
-def builder(name: str, command: str, product: str, after: str | None = None) -> Check:
-    """A build that other checks wait for."""
-    return replace(tool(name, command, after, is_calm=False), product=product)
+def builder(name: str, command: str, after: str | None = None, is_calm: bool = True) -> Check:
+    return replace(tool(name, command, after, is_calm), is_build=True)
 
 
 def scenario(name: str, command: str, seconds_max: int = 600) -> Check:
@@ -146,7 +147,7 @@ def pytest(name: str, marks: str = "not heavy", executable: str = RELEASE) -> Ch
 
 def basics(tests: list[Test]) -> list[Check]:
     """What every change needs besides `make test`. It all runs on the debug build."""
-    built = tool("debug build of raftsim", "Scripts/build.sh --product raftsim", is_calm=False)
+    built = builder("debug build of raftsim", "Scripts/build.sh --product raftsim", is_calm=False)
     packages = tool("Python packages", "Scripts/install-python.sh python", is_calm=False)
     return [
         built,
@@ -159,10 +160,8 @@ def basics(tests: list[Test]) -> list[Check]:
 
 
 def build(_: list[Test]) -> list[Check]:
-    return [
-        builder("debug build", "Scripts/build.sh --build-tests", str(BINARY)),
-        tool("allocations", "Tests/Tools/test-release.sh allocations"),
-    ]
+    """Before this, test.py builds all tests."""
+    return [tool("allocations", "Tests/Tools/test-release.sh allocations")]
 
 
 def compute(tests: list[Test]) -> list[Check]:
@@ -170,7 +169,7 @@ def compute(tests: list[Test]) -> list[Check]:
     built = "release builds"
     units = suites(test for test in own if not test.has_processes)
     return [
-        builder(built, "Tests/Tools/test-release.sh build raftnode raftfuzz raftsim raftbench-sketches", RELEASE),
+        builder(built, "Tests/Tools/test-release.sh build raftnode raftfuzz raftsim raftbench-sketches", is_calm=False),
         tool("sketches", ".build/release/raftbench-sketches --elements 1000000", built),
         tool("async frames", f"Tests/Tools/check-frames.py {RELEASE}", built),
         *suites((test for test in own if test.has_processes), "database", after=built),
@@ -203,13 +202,13 @@ def build_more(_: list[Test]) -> list[Check]:
     example, readme = "Scripts/python.sh -m harness.examples", "Scripts/python.sh Tests/Scenarios/test-readme.py"
     builds = [f"{system} {kind}" for system in ("native", "swiftbuild") for kind in ("debug", "release")]
     return [
-        tool("build for sanitizers", "Tests/Tools/test-sanitized.sh --build address thread"),
-        tool("build for upgrades", "Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode --build"),
-        tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
-        tool("build for NIO", f"{example} NIOTransport", "build for embedding"),
-        tool("build for SQLite", f"{example} ReplicatedSQLite", "build for NIO"),
+        builder("build for sanitizers", "Tests/Tools/test-sanitized.sh --build address thread"),
+        builder("build for upgrades", f"Scripts/python.sh Tests/Scenarios/test-upgrade.py {DEBUG} --build"),
+        builder("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
+        builder("build for NIO", f"{example} NIOTransport", "build for embedding"),
+        builder("build for SQLite", f"{example} ReplicatedSQLite", "build for NIO"),
         *(tool(f"README, {build}", f"{readme} {build}") for build in builds),
-        tool("build for distribution", "make dist BUILT=1"),
+        builder("build for distribution", "make dist BUILT=1"),
         tool("coverage", "make fuzz-coverage"),
     ]
 

@@ -8,9 +8,9 @@
   test.py --jobs REGEX only the jobs whose names match
   test.py --rounds N   the same again, N times in a row, until one fails
 
-`make test` leaves out the tests that are marked as `long` or `slow`, and doesn't build those in LONG_FOLDERS. Each suite is a process,
-with its own network where permitted. Logs are in .build/tests. If RAFT_SOURCE has the digest that passes.py prints, the
-jobs that have passed for that source don't run again.
+`make test` leaves out the tests that are marked as `long` or `slow`, and doesn't build those in LONG_FOLDERS and
+SLOW_FOLDERS. Each suite is a process, with its own network where permitted. Logs are in .build/tests. If RAFT_SOURCE has
+the digest that passes.py prints, the jobs that have passed for that source don't run again.
 """
 
 import argparse
@@ -26,12 +26,17 @@ import sys
 import threading
 import time
 
-from passes import Passes
-from phases import BINARY, LONG_FOLDERS, PHASES, ROOT, Test, module_of, suites
+from passes import CHANGED, Passes
+from phases import BINARY, LONG_FOLDERS, PHASES, ROOT, SLOW_FOLDERS, Test, module_of, suites
 
 LOGS = ROOT / ".build/tests"
 FOLDERS = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
-QUICK_FOLDERS = [folder for folder in FOLDERS if folder not in LONG_FOLDERS]
+# The tests that `make test` and two phases build. The later phases need all.
+BUILT_FOLDERS = {
+    "": [folder for folder in FOLDERS if folder not in LONG_FOLDERS + SLOW_FOLDERS],
+    "basics": [folder for folder in FOLDERS if folder not in LONG_FOLDERS],
+    "build": FOLDERS,
+}
 # `make test-long` leaves out the jobs that have targets of their own.
 LONG_JOBS = r"^(?!API$|lint$|coverage$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
@@ -60,9 +65,9 @@ class Job:
         self.log = logs / (re.sub(r"[^\w.-]+", "-", self.name) + ".log")
         self.status = self.problem = self.group = None
         self.seconds = self.processor_seconds = 0.0
-        self.passes, self.product = passes, check.product
+        self.passes = passes
         # The number of its tests, if it has passed in an earlier run.
-        self.earlier = passes.count(self.log.stem, self.product)
+        self.earlier = passes.count(self.log.stem, check.is_build)
 
     def run(self):
         """Runs the command, unless it has passed earlier, or the job that it needs has failed."""
@@ -102,10 +107,12 @@ class Job:
             self.group = None
         self.seconds = time.monotonic() - start
         self.processor_seconds = usage.ru_utime + usage.ru_stime
+        if self.passes.is_outdated:
+            self.status, self.problem = 1, CHANGED
         passed, failed = self.counts
-        # A skipped test may get its requirement before the next run.
-        if not failed and not self.skipped:
-            self.passes.note(self.log.stem, passed, self.product)
+        # A skipped test may get its requirement before the next run. Python's tests have their own words for one.
+        if not failed and not self.skipped and not re.search(r"\d skipped|^skipped:", self.text, re.M):
+            self.passes.note(self.log.stem, passed)
 
     @property
     def text(self):
@@ -153,17 +160,17 @@ def may_have(folder: str, text: str) -> bool:
     return all(word in names for word in re.findall(r"\w+", text))
 
 
-def build(options: argparse.Namespace) -> bool:
+def build(options: argparse.Namespace, phase: str = "") -> bool:
     """Builds only the test modules that may run, and the programs that they start. Returns whether that has worked."""
     if options.only:
         folders = [folder for folder in FOLDERS if any(may_have(folder, text) for text in options.only)]
     else:
-        folders = QUICK_FOLDERS
+        folders = BUILT_FOLDERS[phase]
     if not folders:
         sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
     goals = [["--product", BINARY.stem]]
     if "EndToEndTests" in folders:
-        folders, goals = [*folders, "SmokeTests"], [["--build-tests"]]
+        folders, goals = list(dict.fromkeys([*folders, "SmokeTests"])), [["--build-tests"]]
     elif "SmokeTests" in folders and "RaftNodeTests" not in folders:
         # Otherwise, RaftNodeTests has linked it.
         goals.append(["--product", "raftnode"])
@@ -192,16 +199,26 @@ def all_tests():
     return [Test(name) for name in listing.stdout.splitlines()]
 
 
+def is_built(folders):
+    """Whether the test program has these tests. `make test` links the same program with fewer."""
+    return BINARY.exists() and set(map(module_of, folders)) <= {test.module for test in all_tests()}
+
+
+def prepare(options, phase, passes):
+    """Builds the tests for a phase, or checks that an earlier one has."""
+    if phase not in BUILT_FOLDERS:
+        if not is_built(FOLDERS):
+            sys.exit("not all tests are built: run '.ci/run build'")
+    elif passes.count("tests", is_build=True) is None or not is_built(BUILT_FOLDERS[phase]):
+        if not build(options, phase):
+            sys.exit(1)
+        passes.note("tests", 0)
+
+
 def plan(options, phase, passes):
     """The jobs to run."""
-    if phase != "build" and not BINARY.exists():
-        sys.exit("the tests aren't built: run '.ci/run build'")
-    tests = [] if phase == "build" else all_tests()
+    tests = all_tests()
     if phase:
-        # `make test` links the same program with fewer tests.
-        needed = QUICK_FOLDERS if phase == "basics" else FOLDERS
-        if tests and not set(map(module_of, needed)) <= {test.module for test in tests}:
-            sys.exit("only some tests are built: run '.ci/run build'")
         checks = PHASES[phase](tests)
     elif options.only:
         checks = suites(test for test in tests if any(text in test.name for text in options.only))
@@ -303,28 +320,22 @@ def main():
     phases = [options.phase or ""]
     # The jobs don't inherit it, because some of them run this script.
     source = os.environ.pop("RAFT_SOURCE", None)
-    whole = Passes(source, "")
-    # Its build would link the test program again, without the long tests.
-    if not options.phase and (count := whole.count("quick")) is not None:
-        print(f"ok     in an earlier run: make test\n{count} passed, 0 failed")
-        return
+    if options.only or options.rounds > 1:
+        source = None
     if options.long and not options.only:
-        left_out = ("basics", "build", "costs", "sanitizers", "upgrades", "kubernetes")
-        phases = ["build", "basics", *(name for name in PHASES if name not in left_out)]
+        phases = [name for name in PHASES if name not in ("costs", "sanitizers", "upgrades", "kubernetes")]
         options.jobs = LONG_JOBS
-    elif not options.phase and not build(options):
-        sys.exit(1)
     for number in range(options.rounds):
         if options.rounds > 1:
             print(f"\nround {number + 1} of {options.rounds}")
         for phase in phases:
-            jobs = plan(options, phase, Passes(source, phase or "test"))
+            passes = Passes(source, phase or "test")
+            prepare(options, phase, passes)
+            jobs = plan(options, phase, passes)
             start = time.monotonic()
             run(jobs)
             if not report(jobs, time.monotonic() - start):
                 sys.exit(1)
-    if not options.phase and not any(job.skipped for job in jobs):
-        whole.note("quick", sum(job.counts[0] for job in jobs))
 
 
 if __name__ == "__main__":

@@ -13,11 +13,17 @@ PHASES = """
 def job(name, script, **fields):
     return Check(name, ["sh", "-c", f"echo {name} >>.build/ran; {script}"], is_isolated=False, **fields)
 
+BINARY = ROOT / ".build/tests.xctest"
 PHASES = {"build": lambda _: [
-    job("compile", "echo new >.build/product", product=".build/product"),
+    job("compile", "true", is_build=True),
     job("first", "true", after="compile"),
     job("second", "sh .build/second", after="first"),
 ]}
+"""
+BUILD = """#!/bin/sh
+echo tests >>.build/ran
+printf '#!/bin/sh\\necho "RaftSomeTests.Suite/test()"' >.build/tests.xctest
+chmod +x .build/tests.xctest
 """
 
 
@@ -26,6 +32,8 @@ def checkout(tmp_path):
     shutil.copytree(SCRIPTS, tmp_path / "Scripts", ignore=shutil.ignore_patterns("__pycache__"))
     with (tmp_path / "Scripts/phases.py").open("a") as phases:
         phases.write(PHASES)
+    (tmp_path / "Scripts/build.sh").write_text(BUILD)
+    (tmp_path / "Tests/SomeTests").mkdir(parents=True)
     (tmp_path / ".gitignore").write_text(".build\n__pycache__\n")
     (tmp_path / "source").write_text("one")
     (tmp_path / ".build").mkdir()
@@ -44,7 +52,7 @@ def run(checkout, second="true", resumes=True):
     return status, (checkout / ".build/ran").read_text().split()
 
 
-EVERYTHING = ["compile", "first", "second"]
+EVERYTHING = ["tests", "compile", "first", "second"]
 
 
 @pytest.mark.parametrize(("second", "status"), [("kill -9 $RUNNER", -9), ("false", 1)])
@@ -67,18 +75,19 @@ def test_another_source_starts_over(checkout, change):
     assert run(checkout) == (0, EVERYTHING)
 
 
-def test_a_job_that_has_seen_an_edit_runs_again(checkout):
-    run(checkout, "echo two >source")
+def test_an_edit_fails_the_run_and_its_builds_are_repeated(checkout):
+    assert run(checkout, "echo two >source") == (1, EVERYTHING)
     (checkout / "source").write_text("one")
-    assert run(checkout) == (0, ["second"])
+    assert run(checkout) == (0, ["tests", "compile", "second"])
 
 
-def test_a_replaced_product_is_built_again(checkout):
+def test_a_program_with_fewer_tests_is_linked_again(checkout):
     run(checkout)
-    os.utime(checkout / ".build/product", (0, 0))
-    assert run(checkout) == (0, ["compile"])
+    (checkout / ".build/tests.xctest").write_text("#!/bin/sh")
+    assert run(checkout) == (0, ["tests"])
 
 
-def test_a_job_with_a_skipped_test_runs_again(checkout):
-    run(checkout, "echo '- Test needsRoot() skipped.'")
+@pytest.mark.parametrize("line", ["- Test needsRoot() skipped.", "1 passed, 2 skipped in 0.1s", "skipped: no root"])
+def test_a_job_with_a_skipped_test_runs_again(checkout, line):
+    run(checkout, f"echo '{line}'")
     assert run(checkout) == (0, ["second"])

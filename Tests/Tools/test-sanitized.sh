@@ -8,8 +8,8 @@ cd "$(dirname "$0")/../.."
 
 # The folders of tests for code that works with pointers, and the suites of the key-value store that reach such code.
 folders="RaftStoreTests RaftScriptTests RaftRDBTests RaftTransportTests RaftBackupTests RaftKVTests RaftTypedTests"
-folders+=" RaftKVMachineTests"
-suites="SharedStep|RequestBuffer|RESPParser|RESPConnection|Undo|StoredValue|HyperLogLog|ScriptState"
+folders+=" RaftKVMachineTests RaftKVCommandTests"
+suites="SharedStep|RequestBuffer|RESPParser|RESPConnection|Undo|StoredValue|HyperLogLog|ScriptState|Transcript"
 suites+="|PackedStringListReply|LargeRequest|LongRead|SnapshotContent|Pipeline|TransactionMark|ChangeHistoryBuffer|Fetching|PagedValueHead"
 # Swift's own handler of crashes would hide the sanitizer's report.
 export SWIFT_BACKTRACE=enable=no
@@ -36,10 +36,10 @@ run_address() {
   # A filter that matches nothing would pass.
   "${tests[@]}" --list-tests >"$logs/names"
   for suite in ${suites//|/ }; do
-    grep -q -E "^RaftKV(Machine)?Tests.${suite}Tests/" "$logs/names" || { echo "there is no ${suite}Tests" >&2 && return 1; }
+    grep -q -E "^RaftKV(Machine|Command)?Tests.${suite}Tests/" "$logs/names" || { echo "there is no ${suite}Tests" >&2 && return 1; }
   done
   "${tests[@]}" --filter '^RaftStoreTests\.' >"$logs/stores.log" 2>&1 &
-  "${tests[@]}" --filter "^RaftKV(Machine)?Tests\.($suites)Tests/" --filter '^RaftTypedTests\.TableTests/' \
+  "${tests[@]}" --filter "^RaftKV(Machine|Command)?Tests\.($suites)Tests/" --filter '^RaftTypedTests\.TableTests/' \
     --filter '^Raft(?!KV|Store|Typed)' >"$logs/others.log" 2>&1 || status=1
   wait $! || status=1
   grep -hE '^✘|Test run with|Fatal error' "$logs"/*.log

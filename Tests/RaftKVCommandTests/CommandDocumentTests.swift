@@ -11,7 +11,7 @@ struct CommandDocumentTests {
   }
 
   private static var folder: URL {
-    (0..<4).reduce(URL(fileURLWithPath: #filePath)) { url, _ in url.deletingLastPathComponent() }
+    (0..<3).reduce(URL(fileURLWithPath: #filePath)) { url, _ in url.deletingLastPathComponent() }
   }
 
   private static func rows() throws -> [Row] {
