@@ -132,7 +132,7 @@ def test_each_operation_answers_as_described_whatever_its_parameters_are(api, no
     api.call("putField", "h", b"1", field="f")
     draw, succeeded = random.Random(1), set()
     for name, operation in [*OPERATIONS.items()] * 10:
-        latest = api.call("putKey", "k", b"1").headers["ETag"].strip('"')
+        latest = api.call("putKey", "k", b"1", JSON_TYPE).headers["ETag"].strip('"')
         good |= dict.fromkeys(["at", "from", "to", "if_unchanged_since"], latest)
         query = {
             parameter: good[parameter] if parameter in good and draw.random() < 0.8 else draw.choice(bad)
@@ -199,10 +199,9 @@ def test_a_write_runs_only_if_its_conditions_hold(api, redis, name, query):
     cases += [("If-Match", tags, False) for tags in ['"1"', "W/TAG", '"1", "2"', '"0"', '"x"']]
     cases += [("If-None-Match", tags, False) for tags in ["*", "TAG", '"1", W/TAG']] + [("If-None-Match", '"1"', True)]
     body = b"2" if OPERATIONS[name].has_body else None
+    creation = ["HSET", "k", "f", 1] if "Field" in name else ["JSON.SET", "k", "$", 1]
     for field, tags, holds in cases:
-        redis.pipeline(
-            [["DEL", "k"], ["HSET", "k", "f", 1] if "Field" in name else ["SET", "k", 1], ["EXPIRE", "k", 99]]
-        )
+        redis.pipeline([["DEL", "k"], creation, ["EXPIRE", "k", 99]])
         tag = api.call("getKey", "k").headers["ETag"]
         response = api.call(name, "k", body, {field: tags.replace("TAG", tag)}, **query)
         assert response.status == (204 if holds else 412), (field, tags)
@@ -239,7 +238,7 @@ def test_lifetimes(api):
         ("putKey", {"ttl": "keep"}, 800, 1200), ("mergeKey", {}, 800, 1200), ("setLifetime", {"ttl": 9000}, 8800, 9000),
         ("removeLifetime", {}, -1, -1), ("putKey", {"ttl": "keep"}, -1, -1),
     ]:  # fmt: skip
-        assert api.call(name, "k", b"2" if OPERATIONS[name].has_body else None, **query).status == 204
+        assert api.call(name, "k", b"2" if OPERATIONS[name].has_body else None, JSON_TYPE, **query).status == 204
         assert low <= left() <= high, name
     assert api.call("setLifetime", "absent", ttl=1).error == (404, "not_found")
     assert api.call("putKey", "k", b"1", ttl=0).error == (400, "bad_ttl")

@@ -58,6 +58,15 @@ extension JSONWriter {
         "no_such_path", "the path selects nothing, and no object could get it as a new member"
       )
     case .notADocument: (code, message) = ("not_a_document", "the value is neither JSON nor text")
+    case .isString:
+      code = "not_a_document"
+      message =
+        "the value is a string, not a document; store a document with raftnode put --document, JSON.SET, "
+        + "or a PUT with Content-Type: application/json"
+    case .replacesDocument:
+      code = "wrong_type"
+      message =
+        "the patch would replace the whole value, because they aren't both objects; give a 'path', or put the new value"
     case .tooDeep:
       (code, message) = (
         "document_too_deep", "a document has at most \(JSONText.depthMax) levels"

@@ -191,6 +191,10 @@ public struct KeyChangeRefusal: ByteCodable, Hashable {
     case notADocument = 17
     /// The document has, or would get, too many levels.
     case tooDeep = 18
+    /// The value to edit is a string. This and the next one occur from feature level 13 on.
+    case isString = 19
+    /// A merge would replace a whole array or object.
+    case replacesDocument = 20
   }
 
   /// The position of the first change that failed, counted from 0.

@@ -121,8 +121,15 @@ extension KeyValueMachine {
   {
     do throws(CommandError) {
       let old = try StoredDocument.find(change.key, in: change.namespace, &keyspace)
+      let rules = keyspace.rules
+      var reason = KeyChangeRefusal.Reason.noSuchPath
       let text = try keyspace.meter.withJSONWork { work -> JSONText? in
         let (path, value) = (try JSONPath(path, &work), try JSONText(parsing: value, &work))
+        if merges || !path.isRoot { try old?.checkHasParts(rules) }
+        if rules.guardsMerges, merges, path.isRoot, old?.text.losesContents(to: value) == true {
+          reason = .replacesDocument
+          return nil
+        }
         // Unlike JSON.MERGE, a new value gets none of the patch's nulls, as in RFC 7386.
         if let old, try !merges || !old.text.select(path, &work).isEmpty {
           return try old.text.writing(value, at: path, merges: merges, &work)
@@ -130,14 +137,22 @@ extension KeyValueMachine {
         let new = merges ? try value.applied(to: nil, &work) : value
         return path.isRoot ? new : try old?.text.adding(new, at: path, &work)
       }
-      guard let text else { return .noSuchPath }
+      guard let text else { return reason }
       try StoredDocument(text: text, expiry: old?.expiry).save(change.key, in: change.namespace, &keyspace)
       return nil
     } catch {
       if error == .documentTooDeep { return .tooDeep }
+      if error == .stringHasNoParts { return .isString }
       guard Reply.error(error.text).signal == .wrongType else { throw error }
       return .notADocument
     }
+  }
+}
+
+extension JSONText {
+  /// Whether this is an array or an object of which a merge patch would keep nothing, whatever the patch names.
+  fileprivate func losesContents(to patch: JSONText) -> Bool {
+    self[root].kind == .array || self[root].kind == .object && patch[patch.root].kind != .object
   }
 }
 

@@ -228,4 +228,9 @@ struct Rules: Hashable, Sendable {
   /// Whether limits have their ``ReservedRoom``, and a raise beyond the capacity is refused. Reads follow the log in this, as in
   /// ``storesTrees``.
   var reservesRoom: Bool { logLevel >= FeatureLevel.ofReservedRoom }
+
+  // MARK: - Since version 0.11
+
+  /// Whether a merge into a string is refused, and so is a JSON client's merge that would replace a whole array or object.
+  var guardsMerges: Bool { level >= 13 }
 }

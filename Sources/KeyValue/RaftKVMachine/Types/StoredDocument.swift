@@ -21,12 +21,23 @@ struct StoredDocument {
     return StoredDocument(text: text, expiry: value.expiry, version: value.version)
   }
 
+  /// Throws if the value is a string. Its text may look like a document, and a merge would replace all of it with the patch.
+  func checkHasParts(_ rules: Rules) throws(CommandError) {
+    if rules.guardsMerges, text[text.root].kind == .string { throw .stringHasNoParts }
+  }
+
   func save(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError) {
     try store.meter.checkLength(text.bytes.count)
     let content = StoredValue.content(ofString: text.bytes)
     try store.set(
       content == nil ? .json : .string, content ?? text.bytes[...], expiry: expiry, namespace: namespace,
       key: key)
+  }
+}
+
+extension CommandError {
+  static var stringHasNoParts: Self {
+    .wrongType("the value is a string, not a document; to store a document, use JSON.SET key $ value")
   }
 }
 

@@ -61,13 +61,17 @@ struct GetCommand: OperatorCommand {
   }
 
   private func printValues(at path: String) throws {
-    let reply = try node.ask(
-      NodeRequest("get_path", [("key", key), ("namespace", namespace), ("path", path)]))
-    guard let data = reply["data"], let values = data["values"]?.elements else {
-      throw NodeError.unreadable(node.ip)
-    }
-    let version = showVersion ? Bytes("\(data["version"]?.digits ?? "0")\t".utf8) : []
+    let (reply, values) = try node.values(at: path, of: key, in: namespace)
+    if values.isEmpty { explainNoParts(of: try node.values(at: "$", of: key, in: namespace).values.first) }
+    let version = showVersion ? Bytes("\(reply["data"]?["version"]?.digits ?? "0")\t".utf8) : []
     try printSelection(values, after: version, of: reply)
+  }
+
+  /// A string with JSON text looks like a document, so its paths would seem to be wrong.
+  private func explainNoParts(of whole: JSONSlice?) {
+    guard whole?.kind == .string else { return }
+    StandardError.write(
+      "raftnode: the value is a string, which has no parts; to store a document, use raftnode put --document")
   }
 
   private func printSelection(_ values: [JSONSlice], after version: Bytes, of reply: NodeReply) throws {
@@ -88,7 +92,9 @@ struct GetCommand: OperatorCommand {
     guard let version = ReportedVersion(reply["data"]) else { throw NodeError.unreadable(node.ip) }
     let start = showVersion ? "\(version.isAbsent ? 0 : version.revision)\t" : ""
     if let path {
-      return try printSelection(try version.values(at: path), after: Bytes(start.utf8), of: reply)
+      let values = try version.values(at: path)
+      if values.isEmpty, version.document == nil { explainNoParts(of: version.fields["value"]) }
+      return try printSelection(values, after: Bytes(start.utf8), of: reply)
     }
     let isNull = version.isAbsent || version.fields["value"]?.kind == .null
     if raw {
@@ -105,6 +111,17 @@ struct GetCommand: OperatorCommand {
     let newline = UInt8(ascii: "\n")
     try StandardOutput.write(
       isatty(STDOUT_FILENO) == 1 && (bytes.last ?? newline) != newline ? bytes + [newline] : bytes)
+  }
+}
+
+extension NodeConnectionOptions {
+  /// Reads the parts of a key's value.
+  func values(at path: String, of key: String, in namespace: String) throws(NodeError) -> (
+    reply: NodeReply, values: [JSONSlice]
+  ) {
+    let reply = try ask(NodeRequest("get_path", [("key", key), ("namespace", namespace), ("path", path)]))
+    guard let values = reply["data"]?["values"]?.elements else { throw .unreadable(ip) }
+    return (reply, values)
   }
 }
 

@@ -92,6 +92,7 @@ enum DocumentCommands {
     let (path, patch) = (try call.path(2, &store), try call.json(3, &store))
     let old = try call.document(&store)
     guard old != nil || path.isRoot else { throw notAtRoot }
+    try old?.checkHasParts(store.rules)
     var text: JSONText? = patch
     if let old { text = try writing(patch, at: path, in: old.text, merges: true, &store) }
     guard let text else { return .null }

@@ -1,0 +1,75 @@
+"""An edit never destroys what it doesn't name."""
+
+import json
+
+import pytest
+from harness.cluster import Cluster
+from harness.shell import Shell
+from harness.web import KeyClient
+
+APP = '{"host":"db1","size":5}'
+
+
+@pytest.fixture
+def node(raftnode):
+    with Cluster(raftnode, 1, store="memory") as cluster:
+        yield cluster.nodes[0]
+
+
+@pytest.fixture
+def shell(raftnode, node, tmp_path):
+    with Shell(raftnode, tmp_path, [node.port]) as started:
+        started.environment["AWS_EC2_METADATA_DISABLED"] = "true"
+        yield started
+
+
+def code(reply):
+    return reply.get("error", {}).get("code")
+
+
+# Merges
+
+
+def test_a_merge_leaves_a_string_alone(node):
+    with node.redis() as redis, node.json() as client, KeyClient(node.port) as web:
+        redis.insist("SET", "app", APP)
+        refusal = redis.call("JSON.MERGE", "app", "$", '{"size":20}').text
+        assert refusal.startswith(b"WRONGTYPE") and b"JSON.SET" in refusal
+        response = web.call("mergeKey", "app", b'{"size":20}')
+        assert response.error == (409, "not_a_document") and b"application/json" in response.body
+        for edit in [{"type": "merge", "value": {"size": 20}}, {"type": "put_path", "path": "size", "value": 20}]:
+            assert code(client.ask(edit | {"key": "app"})) == "not_a_document"
+        assert redis.insist("GET", "app").text.decode() == APP
+        client.insist({"type": "put_path", "key": "app", "path": "$", "value": json.loads(APP)})
+        redis.insist("JSON.MERGE", "app", "$", '{"size":20}')
+        assert redis.insist("GET", "app").text == b'{"host":"db1","size":20}'
+
+
+@pytest.mark.parametrize(("value", "patch"), [([{"size": 5}], {"size": 20}), ({"size": 5}, [20]), ({"size": 5}, None)])
+def test_only_the_command_of_redis_merges_a_whole_document_away(node, value, patch):
+    with node.redis() as redis, node.json() as client:
+        client.insist({"type": "put", "key": "app", "value": value})
+        assert code(client.ask({"type": "merge", "key": "app", "value": patch})) == "wrong_type"
+        assert client.insist({"type": "get", "key": "app"})["data"]["value"] == value
+        redis.insist("JSON.MERGE", "app", "$", json.dumps(patch))
+        assert client.insist({"type": "get", "key": "app"})["data"]["value"] == patch
+
+
+def test_merges_of_level_12_keep_their_results(raftnode):
+    with Cluster(raftnode, 1, store="memory", arguments=["--hold-level", "12"]) as cluster:
+        with cluster.nodes[0].redis() as redis, cluster.nodes[0].json() as client:
+            redis.insist("MSET", "a", APP, "b", APP)
+            redis.insist("JSON.MERGE", "a", "$", '{"size":20}')
+            client.insist({"type": "merge", "key": "b", "value": {"size": 20}})
+            client.insist({"type": "merge", "key": "b", "value": [1]})
+            assert [item.text for item in redis.insist("MGET", "a", "b").items] == [b'{"size":20}', b"[1]"]
+
+
+def test_the_shell_says_that_a_string_has_no_parts(shell):
+    shell.run(f"raftnode config set keep-versions 5 -n default; echo '{APP}' | raftnode put app --file -")
+    shell.run("raftnode put plain text")
+    for command in ["get app --path size", "get plain --path size --at now"]:
+        assert "--document" in shell.run(f"raftnode {command}", 1)
+    assert "--document" in shell.run("! raftnode put app --path size 20")
+    assert shell.run(f"raftnode put other '{APP}' >/dev/null; raftnode get other --path none", 1) == ""
+    assert shell.run("raftnode get absent --path none", 1) == ""
