@@ -73,3 +73,14 @@ def test_the_shell_says_that_a_string_has_no_parts(shell):
     assert "--document" in shell.run("! raftnode put app --path size 20")
     assert shell.run(f"raftnode put other '{APP}' >/dev/null; raftnode get other --path none", 1) == ""
     assert shell.run("raftnode get absent --path none", 1) == ""
+
+
+@pytest.mark.parametrize(("key", "query"), [("app", {}), ("absent", {}), ("app", {"path": "pool"})])
+def test_http_refuses_a_list_of_operations(node, key, query):
+    with node.redis() as redis, KeyClient(node.port) as web:
+        redis.insist("JSON.SET", "app", "$", '{"pool":{"size":5},"hosts":[]}')
+        response = web.call("mergeKey", key, b'[{"op":"replace","path":"/size","value":20}]', **query)
+        assert response.error == (400, "bad_patch") and b"merge patch" in response.body
+        assert web.call("mergeKey", "app", b'[{"path":"/srv"}]', path="hosts").status == 204
+        stored = [item.text for item in redis.insist("MGET", "app", "absent").items]
+        assert stored == [b'{"pool":{"size":5},"hosts":[{"path":"/srv"}]}', b"-1"]

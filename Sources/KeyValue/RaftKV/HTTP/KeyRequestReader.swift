@@ -172,12 +172,22 @@ package struct KeyRequestReader {
     }
     writer.write(raw: "}")
     let document = JSONDocument(text: exchange(&writer.bytes, with: []), members: members)
+    if route.action == .merge { try Self.checkIsMergePatch(document["value"]) }
     let fields = JSONRequestFieldReader(document: document, options: options)
     do throws(RequestRefusal) {
       return try KeyExchange(route.action, kind, fields, conditions, keepsLifetime: keepsLifetime)
     } catch {
       throw KeyAPIError(error)
     }
+  }
+
+  /// Refuses a JSON Patch (RFC 6902) under any media type. As a merge patch, its list would become the value.
+  private static func checkIsMergePatch(_ patch: JSONSlice?) throws(KeyAPIError) {
+    guard let first = patch?.elements?.first, first.kind == .object, first["op"] != nil, first["path"] != nil
+    else { return }
+    throw KeyAPIError(
+      "bad_patch",
+      #"the body is a list of operations (RFC 6902); send a merge patch, such as {"size":20}"#)
   }
 
   private mutating func add(_ name: String, _ value: (inout JSONWriter) -> Void) {
