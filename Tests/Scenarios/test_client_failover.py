@@ -141,5 +141,6 @@ def test_only_a_member_gets_the_password(raftnode, node, tmp_path):
         assert "secret" not in json.dumps(stranger.requests)
         other.start()
         member.start()
-        eventually("a write succeeds", lambda: shell.start("raftnode put k 1").communicate()[0] == "done\n")
+        put = "raftnode put k 1 --document"
+        eventually("a write succeeds", lambda: shell.start(put).communicate()[0] == "done\n")
         eventually("the watch has logged in at a member", lambda: "put\tk\t1" in shell.lines("changes"))

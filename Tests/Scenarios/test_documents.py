@@ -87,7 +87,7 @@ def test_the_shell_reads_and_writes_paths(raftnode, cluster, tmp_path):
         assert shell.run("raftnode get app --path '$.pool.*'; raftnode get app --path name --raw") == "20\n1.10\ndb"
         assert shell.run("raftnode get app --path none", status=1) == ""
         version = shell.run("raftnode get app --path name --show-version").split("\t")[0]
-        shell.run(f"raftnode put app --path name --if-version {version} 1")
+        shell.run(f"raftnode put app --path name --if-version {version} --document 1")
         shell.run(f"raftnode put app --path name --if-version {version} 2", status=1)
         assert "selects nothing" in shell.run("raftnode put app --path no.such 1 || true")
         assert shell.run("raftnode get app") == DOCUMENT.replace(":5", ":20")[:-1] + ',"name":1}\n'

@@ -84,3 +84,62 @@ def test_http_refuses_a_list_of_operations(node, key, query):
         assert web.call("mergeKey", "app", b'[{"path":"/srv"}]', path="hosts").status == 204
         stored = [item.text for item in redis.insist("MGET", "app", "absent").items]
         assert stored == [b'{"pool":{"size":5},"hosts":[{"path":"/srv"}]}', b"-1"]
+
+
+# Types
+
+
+def test_a_document_survives_an_edit_in_a_file(shell):
+    shell.run(f"raftnode put app '{APP}'; raftnode get app | sed s/db1/db2/ > f; raftnode put app --file f")
+    assert shell.run("raftnode get app --path host") == '"db2"\n'
+    (shell.folder / "f").write_text('{\n  "host": "db3"\n  "size": 5\n}\n')
+    assert "line 3, column 3" in shell.run("raftnode put app --file f", 64)
+    (shell.folder / "f").write_bytes(b"\xff")
+    assert "--string" in shell.run("raftnode put app --file f", 64)
+    for key in ["app", "new"]:
+        for value in ['{"host":"db2",}', "[1,]"]:
+            assert "line 1, column" in shell.run(f"raftnode put {key} '{value}'", 64)
+    assert "more follows" in shell.run("raftnode put app '{} {}'", 64)
+    assert shell.run("raftnode get app") == APP.replace("db1", "db2") + "\n"
+
+
+@pytest.mark.parametrize(
+    ("old", "typed", "new"),
+    [
+        ('"secret"', "493817", '"493817"'),
+        ('"secret"', "true", '"true"'),
+        ('"secret"', "'{x'", '"{x"'),
+        ('"secret"', """'"quoted"'""", '"quoted"'),
+        ('"secret"', "'[1]'", None),
+        ('"secret"', "--document 493817", "493817"),
+        ("5", "five", None),
+        ("5", "1.50", "1.50"),
+        ("5", "--string 6", '"6"'),
+        ("5", "--file f", "[1]"),
+        ("5", "--file f --string", '"[1]\\n"'),
+        ("null", "6", "6"),
+        ("null", "'[::1]:80'", '"[::1]:80"'),
+        ("null", "--file f", '"[1]\\n"'),
+        ("null", "--file f --document", "[1]"),
+    ],
+)
+def test_put_changes_no_type_by_guessing(shell, old, typed, new):
+    shell.run(f"""echo '[1]' > f; raftnode put whole '{old}'""")
+    shell.run(f"""raftnode put app '{{"part":{old}}}'""")
+    for place in ["whole", "app --path part"]:
+        output = shell.run(f"raftnode put {place} {typed}", 0 if new else 64)
+        assert new or "--string" in output
+        assert shell.run(f"raftnode get {place} || true") == f"{new or old}\n"
+
+
+def test_put_asks_if_the_selected_types_differ(shell):
+    shell.run("""raftnode put list '["a",1]'""")
+    assert "--document" in shell.run("raftnode put list --path '$[*]' 2", 64)
+    assert "use one" in shell.run("raftnode put list --document --string 2", 64)
+    assert shell.run("raftnode get list") == '["a",1]\n'
+
+
+def test_a_user_who_may_not_read_can_still_put(node, shell):
+    with node.redis() as redis:
+        redis.insist("ACL", "SETUSER", "writer", "on", ">secret", "%W~*", "+@all")
+    shell.run("RAFTNODE_USER=writer RAFTNODE_PASSWORD=secret raftnode put count 1")

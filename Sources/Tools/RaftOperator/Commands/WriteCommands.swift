@@ -38,7 +38,8 @@ struct PutCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "put", abstract: "Set the value of a key.",
     discussion: """
-      Valid JSON is stored as written: 1, "one", {"a":1}. Anything else is stored as a string. Exits with status 1 if a \
+      Without --document or --string, a string stays a string, and any other value needs valid JSON. For a new key or part, \
+      valid JSON is stored as written: 1, "one", {"a":1}. Other text and files then become strings. Exits with status 1 if a \
       condition does not hold.
       """)
 
@@ -54,9 +55,11 @@ struct PutCommand: OperatorCommand {
   @Flag(help: "Only if the key does not exist.") var ifAbsent = false
   @OptionGroup var conditions: WriteConditions
   @Option(
-    help: "Instead of a value: a file to store as a string, byte for byte; - for standard input.",
+    help: "Instead of a value: a file with the value; - for standard input.",
     completion: .file(), transform: ArgumentParsing.path)
   var file: String?
+  @Flag(help: "Store the value or the file as JSON, and refuse it if it is invalid.") var document = false
+  @Flag(help: "Store the value or the file as a string, byte for byte.") var string = false
   @Option(help: "Set only this part of the key's JSON value, such as pool.size or '$.hosts[0]'.") var path:
     String?
   @Argument(help: "The key.") var key: String
@@ -66,6 +69,7 @@ struct PutCommand: OperatorCommand {
     guard (value == nil) != (file == nil) else {
       throw UsageError("give either a <value> or --file; before a value that begins with -, write --")
     }
+    guard !document || !string else { throw UsageError("--document and --string are two types; use one") }
     guard (1...36_500 * QuantityParser.day).contains(ttl ?? 1) else {
       throw UsageError("--ttl must be 1ms to 100 years")
     }
@@ -81,12 +85,31 @@ struct PutCommand: OperatorCommand {
     if value == "-" {
       StandardError.write(#"raftnode: the value is "-" itself; to store standard input, use --file -"#)
     }
-    guard let file else { return try conditions.send(request(Self.json(of: value ?? "")), to: node) }
-    let bytes = try Self.contents(of: file)
+    let bytes = try file.map(Self.contents) ?? Bytes((value ?? "").utf8)
+    let named: ValueType? = document ? .document : string ? .string : nil
+    let type = try named ?? ValueType(of: bytes, isFile: file != nil, replacing: replacedKinds)
+    if type == .document {
+      return try conditions.send(request(try ValueType.json(ofDocument: bytes)), to: node)
+    }
     guard let json = String(validating: bytes, as: UTF8.self)?.json.text,
       json.count <= JSONProtocolOptions().valueBytesMax
     else { return try putBinary(bytes) }
     try conditions.send(request(json), to: node)
+  }
+
+  /// Reads the kinds of the values that the write replaces. One that JSON can't hold, or the user can't read, counts as absent.
+  private func replacedKinds() throws -> [JSONDocument.Kind] {
+    guard !ifAbsent else { return [] }
+    do throws(NodeError) {
+      if let path { return try node.values(at: path, of: key, in: namespace).values.map(\.kind) }
+      let reply = try node.ask(NodeRequest("get", [("key", key), ("namespace", namespace)]))
+      return [reply["data"]?["value"]?.kind ?? .null]
+    } catch {
+      guard case .refused(let failure) = error,
+        ["not_text", "not_a_document", "forbidden"].contains(failure.code)
+      else { throw error }
+      return []
+    }
   }
 
   /// Returns the JSON text for a typed value. It keeps the digits of numbers and the order of members.
