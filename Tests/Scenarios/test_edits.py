@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from harness.cluster import Cluster
+from harness.cluster import Cluster, eventually
 from harness.shell import Shell
 from harness.web import KeyClient
 
@@ -143,3 +143,54 @@ def test_a_user_who_may_not_read_can_still_put(node, shell):
     with node.redis() as redis:
         redis.insist("ACL", "SETUSER", "writer", "on", ">secret", "%W~*", "+@all")
     shell.run("RAFTNODE_USER=writer RAFTNODE_PASSWORD=secret raftnode put count 1")
+
+
+# Versions
+
+
+def test_a_revert_leaves_locks_and_registrations_alone(node, shell):
+    def revision():
+        with node.json() as client:
+            return client.insist({"type": "history", "key": "app/size"})["revision"]
+
+    shell.run("raftnode config set keep-versions 5 -n default; raftnode put app/size 1; raftnode put app/web old")
+    before = revision()
+    holder = shell.start("raftnode lock app/migrate -- sh -c 'echo > held; until test -e end; do sleep 0.1; done'")
+    with node.json() as client:
+        for key in ["app/web", "app/api"]:
+            client.insist({"type": "put", "key": key, "value": "up", "ttl": 60, "renewable": True})
+        shell.await_lines("held")
+        shell.run("raftnode put app/size 2")
+        during = revision()
+        changes = client.insist({"type": "diff", "prefix": "app/", "from": before})["data"]
+        assert [change["key"] for change in changes] == ["app/size"]
+        shell.run(f"raftnode revert --prefix app/ --to {before}; raftnode lock app/migrate --show")
+        assert shell.run("for key in size web api; do raftnode get app/$key; done") == '1\n"up"\n"up"\n'
+        client.insist({"type": "delete", "key": "app/api"})
+        client.insist({"type": "put", "key": "app/web", "value": "up", "ttl": 0.05, "renewable": True})
+        (shell.folder / "end").touch()
+        assert holder.wait(60) == 0
+        eventually("the key expires", lambda: client.insist({"type": "get", "key": "app/web"})["data"]["value"] is None)
+        shell.run(f"raftnode revert --prefix app/ --to {during}")
+        assert shell.run("raftnode scan app/") == "app/size\t2\n"
+        for key in ["app/api", "app/migrate#raftnode.lock"]:
+            assert client.insist({"type": "history", "key": key})["data"] == []
+        shell.run(f"raftnode revert app/web --to {before}")
+        assert shell.run("raftnode get app/web") == '"old"\n'
+
+
+def test_a_revert_ignores_the_versions_that_a_lock_got_at_level_12(raftnode):
+    lock = {"key": "job#raftnode.lock"}
+    with Cluster(raftnode, 1, arguments=["--hold-level", "12"]) as cluster:
+        node = cluster.nodes[0]
+        with node.json() as client:
+            client.insist({"type": "config", "namespace": "default", "name": "keep-versions", "value": 5})
+            held = client.insist(lock | {"type": "put", "value": 1, "ttl": 600, "version": True})["version"]
+            client.insist(lock | {"type": "delete"})
+            assert len(client.insist(lock | {"type": "history"})["data"]) == 2
+        node.stop()
+        node.arguments = node.arguments[:-2]
+        cluster.start()
+        eventually("the level rises", lambda: node.status()["level"] > 12, 20)
+        with node.json() as client:
+            assert client.insist({"type": "revert", "prefix": "", "to": held})["reverted"] == 0

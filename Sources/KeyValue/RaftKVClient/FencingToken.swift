@@ -1,3 +1,5 @@
+import RaftKVMachine
+
 /// The proof that a client has acquired a lock.
 ///
 /// A holder can be paused for longer than its lease, and carry on without knowing. To keep such a holder from
@@ -35,10 +37,10 @@ public struct FencingToken: Hashable, Comparable, Codable, Sendable, CustomStrin
 /// a key of that name may also take the lock.
 package enum LockKeys {
   /// The key that holds a random number of the lock's holder, and expires with its lease.
-  static func lock(_ name: String) -> String { name + "#raftnode.lock" }
+  static func lock(_ name: String) -> String { name + LeasedKeys.lockSuffix }
 
   /// The key that holds the name of an election's leader, and expires together with its lock.
-  static func leader(_ name: String) -> String { name + "#raftnode.leader" }
+  static func leader(_ name: String) -> String { name + LeasedKeys.leaderSuffix }
 
   /// The start of all keys of a lock.
   static func prefix(_ name: String) -> String { name + "#raftnode." }
@@ -53,7 +55,6 @@ package enum LockKeys {
   }
 
   package static func contain(_ key: String?) -> Bool {
-    guard let key else { return false }
-    return [lock(""), leader("")].contains { key.utf8.reversed().starts(with: $0.utf8.reversed()) }
+    key.map { LeasedKeys.isOfLock($0.utf8) } ?? false
   }
 }

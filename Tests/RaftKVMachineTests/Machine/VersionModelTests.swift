@@ -100,7 +100,8 @@ private struct VersionModel {
 
   /// Checks that the records and the queue have exactly the pairs that the lists name.
   private func checkPairs() {
-    var (backend, name) = (log.machine.keyspace.backend, Bytes("ns".utf8))
+    var keyspace = log.machine.keyspace
+    let (backend, name) = (keyspace.backend, Bytes("ns".utf8))
     func pairs(_ section: VersionLayout.Section) -> [Bytes] {
       var keys: [Bytes] = []
       backend.scan(from: VersionLayout.key(section, of: name), to: VersionLayout.end(of: section, of: name)) {
@@ -113,7 +114,7 @@ private struct VersionModel {
     var named: [Bytes] = []
     for stored in pairs(.lists) {
       let timeline = KeyTimeline(
-        Bytes(stored[VersionLayout.key(.lists, of: name).count...]), in: name, &backend)
+        Bytes(stored[VersionLayout.key(.lists, of: name).count...]), in: name, &keyspace)
       #expect(timeline.list.oldestRevision.map { $0 >= timeline.list.queuedRevision } == true)
       named += timeline.list.filter { $0.recordBytes > 0 }.map { timeline.recordKey(of: $0) }
       named.append(VersionLayout.key(.queue, of: name, number: timeline.list.queuedRevision, timeline.key))

@@ -28,15 +28,25 @@ struct OutageProtectedRenewableKeys: Sendable {
   static func storedKey(in record: Bytes) -> Bytes { Bytes(record.dropFirst(prefix.count + 8)) }
   static func isRecord(_ key: Bytes) -> Bool { key.starts(with: prefix) }
 
+  private static func record(of stored: Bytes) -> Bytes {
+    var record = prefix
+    record.append(littleEndian: ByteHash.hash(stored, seed: 0))
+    return record + stored
+  }
+
+  /// Whether the value of a stored key was put as renewable.
+  static func contain(_ stored: Bytes, with header: StoredValue.Header, in backend: borrowing NodeBackend)
+    -> Bool
+  {
+    header.version == backend.number(at: record(of: stored))
+  }
+
   /// Notes that the running command has put a renewable key. It also checks the next two records, so that obsolete ones don't
   /// pile up. The hash makes those a random sample, even if each new name is the highest.
   ///
   /// - Parameter meter: The budget for those checks, which end when it is used up.
   mutating func add(_ key: Bytes, in namespace: Bytes, to store: inout Keyspace, _ meter: inout WorkMeter) {
-    let stored = KeyLayout.storedKey(namespace: namespace, key: key)
-    var record = Self.prefix
-    record.append(littleEndian: ByteHash.hash(stored, seed: 0))
-    record += stored
+    let record = Self.record(of: KeyLayout.storedKey(namespace: namespace, key: key))
     store.backend.put(number: store.revision, for: record)
     mayHaveRecords = true
     var next = Self.records(from: record + [0], limit: 2, store)
@@ -84,12 +94,14 @@ struct OutageProtectedRenewableKeys: Sendable {
     let head = StoredTable(of: stored) == .values ? store.backend.head(of: stored) : nil
     // A disk-backed node has loaded the whole value. If that uses up the budget, it ends the next check.
     try? meter.charge(head?.1 ?? 0)
-    guard let (header, size) = head, header.version == store.backend.number(at: record),
-      header.expiry ?? 0 > store.time, !header.kind.isCollection
-    else {
-      store.backend.delete(record)
-      return nil
+    if let (header, size) = head, header.version == store.backend.number(at: record),
+      !header.kind.isCollection
+    {
+      if header.expiry ?? 0 > store.time { return (stored, stored.count + size) }
+      // Without its record, an expired key that isn't removed yet would get versions.
+      if store.rules.sparesLeases, header.expiry != nil { return nil }
     }
-    return (stored, stored.count + size)
+    store.backend.delete(record)
+    return nil
   }
 }

@@ -95,6 +95,10 @@ extension KeyValueMachine {
       let (kind, payload) = StoredValue.form(ofJSON: text, rules: keyspace.rules)
       let expiry = milliseconds.map { keyspace.time.addingReportingOverflow($0) }
         .map { $0.overflow ? .max : $0.partialValue }
+      if change.isRenewable, keyspace.namespaces.keepsVersions {
+        keyspace.recorder.renewedKeys.insert(
+          KeyLayout.storedKey(namespace: change.namespace, key: change.key))
+      }
       try keyspace.set(kind, payload, expiry: expiry, namespace: change.namespace, key: change.key)
       return .put
     case .delete:

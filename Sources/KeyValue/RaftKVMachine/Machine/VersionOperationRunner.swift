@@ -106,6 +106,7 @@ struct VersionOperationRunner {
         return
       }
       let reader = try KeyVersionReader(key, in: operation.namespace, &store)
+      guard !reader.isLeased else { continue }
       let change = try change(of: key, in: reader, &store)
       guard answer.refusal == nil else { return }
       guard let (old, new) = change else { continue }
@@ -190,6 +191,7 @@ struct VersionOperationRunner {
   /// Returns the version that a key goes back to; nil if the key stays as it is, or if the operation is refused.
   private mutating func target(of key: Bytes, _ store: inout Keyspace) throws(CommandError) -> KeyVersion? {
     let reader = try KeyVersionReader(key, in: operation.namespace, &store)
+    guard !reader.isLeased else { return nil }
     if let last = reader.versions.last, case let revision = reader.entries[last].moment.revision,
       revision > operation.unchangedSince
     {
@@ -221,7 +223,7 @@ struct VersionOperationRunner {
   }
 
   private mutating func erase(at slot: Int, _ store: inout Keyspace) throws(CommandError) {
-    var timeline = KeyTimeline(operation.key, in: operation.namespace, &store.backend)
+    var timeline = KeyTimeline(operation.key, in: operation.namespace, &store)
     try store.meter.charge(WorkMeter.changeUnits + timeline.list.count * WorkMeter.visitUnits)
     guard !timeline.list.isEmpty else { return }
     // Nothing can fail from here on. Undoing would need a copy of each value.

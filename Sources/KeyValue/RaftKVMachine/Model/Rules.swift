@@ -233,4 +233,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether a merge into a string is refused, and so is a JSON client's merge that would replace a whole array or object.
   var guardsMerges: Bool { level >= 13 }
+  /// Whether ``LeasedKeys`` count as absent in the versions, and no revert touches them. Reads follow the log in this, so that
+  /// a comparison shows what a revert would do.
+  var sparesLeases: Bool { logLevel >= 13 }
 }

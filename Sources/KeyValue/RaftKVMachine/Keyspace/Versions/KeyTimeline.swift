@@ -24,7 +24,9 @@ struct KeyTimeline {
   let namespace: Bytes
   let key: Bytes
   private(set) var list: VersionList
-  /// The start of the key's own record, even if it has expired, and the size of that record.
+  /// Whether it is one of the ``LeasedKeys`` now.
+  private(set) var isLeased = false
+  /// The start of the key's own record, even if it has expired, and the size of that record. A leased key counts as absent.
   private(set) var current: KeyRecordMetadata?
   private var currentBytes = 0
   /// The size of the stored list with its key; 0 if there is none.
@@ -36,18 +38,26 @@ struct KeyTimeline {
   /// The records that they have added or removed, and the bytes that they have copied.
   private(set) var work = (records: 0, bytes: 0)
 
-  init(_ key: Bytes, in namespace: Bytes, _ backend: inout NodeBackend) {
+  init(_ key: Bytes, in namespace: Bytes, _ store: inout Keyspace) {
     (self.namespace, self.key) = (namespace, key)
     var (stored, found): (VersionList?, (KeyRecordMetadata, Int)?)
     var storedBytes = 0
     VersionLayout.lendKey(.lists, of: namespace, number: nil, key) { listKey in
-      backend.seek(listKey) { (stored, storedBytes) = (VersionList($0), listKey.count + $1) }
+      store.backend.seek(listKey) { (stored, storedBytes) = (VersionList($0), listKey.count + $1) }
     }
     KeyLayout.lend(key, in: namespace) {
-      backend.seek($0, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
+      store.backend.seek($0, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
     }
     (list, listBytes) = (stored.take() ?? VersionList(), storedBytes)
     if let found { (current, currentBytes) = found }
+    guard store.rules.sparesLeases else { return }
+    if LeasedKeys.isOfLock(key) {
+      (current, isLeased) = (nil, true)
+    } else if let header = current?.header, header.expiry != nil,
+      OutageProtectedRenewableKeys.contain(storedKey, with: header, in: store.backend)
+    {
+      (current, isLeased) = (nil, !header.isExpired(at: store.time))
+    }
   }
 
   func recordKey(of entry: VersionList.Entry) -> Bytes {

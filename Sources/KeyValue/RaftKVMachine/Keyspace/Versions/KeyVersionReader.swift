@@ -40,7 +40,7 @@ struct KeyVersionReader {
   let entries: [VersionList.Entry]
 
   init(_ key: Bytes, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError) {
-    timeline = KeyTimeline(key, in: namespace, &store.backend)
+    timeline = KeyTimeline(key, in: namespace, &store)
     try store.meter.charge(3 * WorkMeter.lookupUnits + key.count + timeline.list.bytes.count)
     if let header = timeline.current?.header, !header.isExpired(at: store.time) {
       store.reading.note(header, of: Bytes())
@@ -50,6 +50,7 @@ struct KeyVersionReader {
   }
 
   var latest: Int { entries.count - 1 }
+  var isLeased: Bool { timeline.isLeased }
 
   /// The positions of the entries that are versions.
   var versions: [Int] {

@@ -15,6 +15,8 @@ struct VersionRecorder: Sendable {
   /// The author of the latest change, which the next one of a pipeline usually has too.
   private var latest: (command: String, author: VersionAuthor)?
   private var copiedBytes = 0
+  /// The stored keys that the command puts as renewable. Their records follow only after the change.
+  var renewedKeys = Set<Bytes>()
   /// The versions that evictions have removed.
   private(set) var evictedCount = 0
 
@@ -40,12 +42,14 @@ struct VersionRecorder: Sendable {
     _ store: inout Keyspace
   ) {
     guard let (slot, kept) = store.namespaces.keptVersions(of: namespace) else { return }
-    var timeline = KeyTimeline(key.array, in: namespace, &store.backend)
+    var timeline = KeyTimeline(key.array, in: namespace, &store)
     let new = KeyRecordMetadata(record)
+    let isLeased = store.recorder.putsLease(timeline.key, in: namespace, store.rules)
     if !timeline.isCurrent(at: store.time) {
       timeline.catchUp(keepsValue: !timeline.list.isEmpty || mayCopy(timeline, before: new, &store), &store)
     }
-    let state = new.header.map { VersionList.State(rawValue: $0.kind.rawValue) } ?? .absent
+    let kind = isLeased ? nil : new.header?.kind
+    let state = kind.map { VersionList.State(rawValue: $0.rawValue) } ?? .absent
     // The members of a collection have no versions. Only its beginning and its end do.
     if state.hasValue || state != timeline.list.last?.state {
       let (author, now) = (author(isDeletion: state == .absent, &store), store.versionMoment)
@@ -60,6 +64,12 @@ struct VersionRecorder: Sendable {
     timeline.save(at: slot, &store)
     let (records, bytes) = timeline.work
     store.meter.spend(WorkMeter.lookupUnits + records * WorkMeter.memberUnits + bytes, holding: bytes)
+  }
+
+  private func putsLease(_ key: Bytes, in namespace: Bytes, _ rules: Rules) -> Bool {
+    guard rules.sparesLeases else { return false }
+    return LeasedKeys.isOfLock(key)
+      || !renewedKeys.isEmpty && renewedKeys.contains(KeyLayout.storedKey(namespace: namespace, key: key))
   }
 
   /// Returns whether the value of a key without versions can still be copied.
@@ -120,7 +130,7 @@ struct VersionRecorder: Sendable {
   @inline(never)
   static func evict(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) -> Int {
     guard let (slot, _) = store.namespaces.keptVersions(of: namespace) else { return 0 }
-    var timeline = KeyTimeline(key.array, in: namespace, &store.backend)
+    var timeline = KeyTimeline(key.array, in: namespace, &store)
     timeline.noteEviction()
     timeline.forget(through: store.versionMoment, &store)
     store.recorder.evictedCount += timeline.work.records

@@ -93,7 +93,7 @@ enum VersionSweeper {
       let revision = stored.bigEndian(at: start)
       NamespaceVersionState.update(of: name, in: &store) { $0.oldestRevision = revision }
       work.spend(steps: 3)
-      var timeline = KeyTimeline(Bytes(stored[(start + 8)...]), in: name, &store.backend)
+      var timeline = KeyTimeline(Bytes(stored[(start + 8)...]), in: name, &store)
       // Only a forged snapshot queues a key that has no versions, or queues it twice.
       guard timeline.list.queuedRevision == revision,
         let oldest = timeline.list.first(where: { $0.recordBytes > 0 })
@@ -187,7 +187,7 @@ enum VersionSweeper {
     _ key: Bytes, at slot: Int, within work: inout GarbageBudget, _ store: inout Keyspace
   ) {
     let record = store.namespaces.records[slot]
-    var timeline = KeyTimeline(key, in: record.name, &store.backend)
+    var timeline = KeyTimeline(key, in: record.name, &store)
     guard timeline.list.isEmpty else { return }
     let bytes = timeline.valueBytes(in: store.backend)
     guard
@@ -203,7 +203,7 @@ enum VersionSweeper {
     _ key: Bytes, at slot: Int, within work: inout GarbageBudget, _ store: inout Keyspace
   ) {
     let (name, time) = (store.namespaces.records[slot].name, store.time)
-    var timeline = KeyTimeline(key, in: name, &store.backend)
+    var timeline = KeyTimeline(key, in: name, &store)
     timeline.catchUp(&store)
     timeline.trim(to: store.namespaces.keptVersions(at: slot) ?? 1, &store.backend)
     if let last = timeline.list.last, last.state == .absent {
