@@ -194,3 +194,41 @@ def test_a_revert_ignores_the_versions_that_a_lock_got_at_level_12(raftnode):
         eventually("the level rises", lambda: node.status()["level"] > 12, 20)
         with node.json() as client:
             assert client.insist({"type": "revert", "prefix": "", "to": held})["reverted"] == 0
+
+
+# Names
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "namespaces remove 0",
+        "namespaces show 0",
+        "namespaces reopen 0",
+        "namespaces create 0 --owner team",
+        "namespaces print-library 0 name",
+        "namespaces load-library 0 /dev/null",
+        "namespaces delete-library 0 name",
+        "config set maxmemory 1mb -n 0",
+        "config get -n 0",
+        "config reset -n 0",
+        "user add team --role owner -n 0",
+        "history k -n 0",
+        "export out.rdb --namespace 0",
+        "import redis://$RAFTNODE_ADDRS --into 0 --flush",
+        "import saved --namespace 0",
+        "site split east -n 0",
+    ],
+)
+def test_the_name_0_is_ambiguous_while_json_clients_use_it(shell, command):
+    shell.run("raftnode put k kept; raftnode put k other -n 0; raftnode snapshot save saved")
+    output = shell.run(f"echo secret | raftnode {command}", 64)
+    assert all(words in output for words in ["ambiguous", "write default", "raftnode scan --namespace 0"])
+    assert shell.run("raftnode get k; raftnode get k -n 0") == '"kept"\n"other"\n'
+
+
+def test_each_meaning_of_0_can_be_reached(shell):
+    shell.run("raftnode put k kept; raftnode put k other -n 0; raftnode put k near -n 00")
+    assert "keys: 1" in shell.run("raftnode namespaces show default")
+    shell.run("raftnode delete --prefix --all '' --namespace 0")
+    assert "keys: 1" in shell.run("raftnode namespaces show 0")

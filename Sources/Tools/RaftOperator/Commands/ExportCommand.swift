@@ -45,6 +45,7 @@ struct ExportCommand: OperatorCommand {
       throw StoppedNodeDirectoryError.noVolume("\(file) already exists; choose another name")
     }
     if isPiped { try StandardOutput.checkIsRedirected() }
+    try node.checkIsUnambiguous(namespace)
     let line = ProgressLine()
     let draft = isPiped ? nil : try Self.onDisk { try SequentialFileWriter(draft: "\(file).partial") }
     defer {

@@ -29,6 +29,7 @@ package struct NamespaceOption: ParsableArguments {
 
   /// Returns the option with the namespace of an owner in place of the cluster.
   func resolved(at node: NodeConnectionOptions) throws(NodeError) -> NamespaceOption {
+    try node.checkIsUnambiguous(namespace)
     var scope = self
     if dependsOnLogin { scope.namespace = try node.ownedNamespace() }
     return scope

@@ -61,6 +61,7 @@ extension NamespacesCommand {
     }
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       let given = try passwordFile.map(password(in:))
       let addresses = try node.statusOfMember().view.members.map { $0.clientAddress ?? $0.address }
       try checkIsNew()

@@ -69,6 +69,7 @@ extension NamespacesCommand {
     @OptionGroup var scope: NamespaceArgument
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       let (contents, settings) = (try scope.contents(at: node), try scope.settings(at: node))
       print(node.json ? json(contents, settings, of: scope.name) : text(contents, settings))
     }
@@ -90,6 +91,7 @@ extension NamespacesCommand {
       "If a --provision file declares these users or settings, it brings them back; remove them there too."
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       let settings = try scope.settings(at: node)
       if confirmation.isNeeded {
         let contents = try scope.contents(at: node)
@@ -133,6 +135,7 @@ extension NamespacesCommand {
     @OptionGroup var confirmation: ConfirmationPrompt
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       if confirmation.isNeeded {
         try confirmation.ask(
           "This opens the \(scope.title) here. After a split, a client that has missed it then gets other data instead of an error. "
@@ -154,6 +157,7 @@ extension NamespacesCommand {
     @Argument(help: "The name of the library.") var library: String
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       guard
         let found = try scope.contents(at: node).libraries.first(where: { $0.name == Bytes(library.utf8) })
       else {
@@ -181,6 +185,7 @@ extension NamespacesCommand {
     var file: String
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       let code = try file == "-" ? WholeFileReader.smallInput() : WholeFileReader.smallFile(at: file)
       node.show(
         try node.ask(.load(library: code, into: scope.name)), "the library was loaded into the \(scope.title)"
@@ -197,6 +202,7 @@ extension NamespacesCommand {
     @Argument(help: "The name of the library.") var library: String
 
     func perform() throws {
+      try node.checkIsUnambiguous(scope.namespace)
       let name = Bytes(library.utf8)
       node.show(
         try node.ask(.unload(library: name, from: scope.name)),

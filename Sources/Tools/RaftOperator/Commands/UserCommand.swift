@@ -48,6 +48,7 @@ struct UserCommand: ParsableCommand {
     var replace = false
 
     func perform() throws {
+      try node.checkIsUnambiguous(account.namespace)
       let name = account.name
       let password = try PasswordInput.read(for: name)
       let owned = try node.ownedNamespace()

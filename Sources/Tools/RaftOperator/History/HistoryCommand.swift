@@ -46,6 +46,7 @@ struct HistoryCommand: OperatorCommand {
     guard first?.milliseconds ?? 0 <= last?.milliseconds ?? .max else {
       throw UsageError("--since is later than --until")
     }
+    if !hasPlace { try node.checkIsUnambiguous(keys.namespace) }
     if try listVersions(from: first, to: last) { return }
     if let user = node.login.user, hasPlace, authors.by == nil {
       StandardError.write(

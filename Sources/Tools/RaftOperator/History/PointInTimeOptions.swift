@@ -84,7 +84,7 @@ package struct ChangeAuthorFilter: ParsableArguments {
 package struct KeyFilterOptions: ParsableArguments {
   @Option(
     name: .shortAndLong, help: ArgumentHelp("Only this namespace, or numbered database.", valueName: "name"))
-  var namespace: String?
+  package var namespace: String?
 
   @Option(
     help: ArgumentHelp("Only the keys that match a pattern, as for KEYS: 'user:*'.", valueName: "pattern"))

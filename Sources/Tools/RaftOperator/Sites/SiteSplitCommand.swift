@@ -64,6 +64,7 @@ extension SiteCommand {
     }
 
     func perform() throws {
+      for name in namespaces { try node.checkIsUnambiguous(name) }
       let view = try SiteCommand.view(node)
       let parents = view.members.filter { $0.site != site }.map(\.address)
       if abandon { return try giveUp(in: view, at: parents) }
