@@ -60,8 +60,12 @@ def test_any_database_moves_to_any_namespace(node, source, form):
     assert keys(node) == {0: ["kept"], 2: ["list", "text"], "db20": ["twenty"], "shop": ["zero"]}
 
 
-def test_an_address_that_ends_with_0_still_copies_all_databases(node, source):
-    run(node, "import", f"{source[0].url}/0")
+def test_an_address_that_ends_with_0_copies_only_that_database(node, source):
+    with node.redis() as client:
+        insist_all(client, [["SELECT", 1], ["SET", "ours", 1]])
+    output = run(node, "import", f"{source[0].url}/0", "--flush")
+    assert keys(node) == {0: ["zero"], 1: ["ours"]} and "leave out /0" in output
+    run(node, "import", source[0].url, "--flush")
     assert keys(node) == {0: ["zero"], 1: ["list", "text"], "db20": ["twenty"]}
 
 

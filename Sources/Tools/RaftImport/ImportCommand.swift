@@ -89,8 +89,7 @@ package struct ImportCommand: OperatorCommand {
     guard database ?? named == named else {
       throw UsageError("the address ends with database \(named), but --database names another")
     }
-    // Applications' URLs end with /0 by default, and earlier releases copy all databases then.
-    return named == 0 && into == nil ? database : named
+    return named
   }
 
   package func validate() throws {

@@ -50,6 +50,12 @@ struct ImportRun {
     if let chosen = target.chosen, let count = source.databaseCount, chosen >= count {
       throw UsageError("the source has no database \(chosen); its last one is \(count - 1)")
     }
+    // Applications' URLs end with /0 by default, so that may not be the operator's choice.
+    if target.chosen == 0, command.database == nil, command.into == nil,
+      (try? source.probes[0].keyCounts(ofAll: true))?.contains(where: { $0.database != 0 }) == true
+    {
+      line.warn("the source has keys in other databases too; to import all, leave out /0")
+    }
     do {
       guard command.follow || command.compare else { return try copy(source) }
       try source.addOtherShards()

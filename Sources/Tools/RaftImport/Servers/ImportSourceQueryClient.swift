@@ -68,12 +68,14 @@ final class ImportSourceQueryClient: ImportSourceOrTarget {
   }
 
   /// Returns the numbers of keys in those of the databases to import that have any.
-  func keyCounts() throws -> [(database: UInt64, keys: Int, expiring: Int)] {
+  func keyCounts(ofAll: Bool = false) throws -> [(database: UInt64, keys: Int, expiring: Int)] {
     let text = try ask([[Bytes](command: "INFO keyspace")])[0].granted("INFO").string ?? ""
     // A line starts like `db3:keys=20,expires=5`.
     return text.split(whereSeparator: \.isNewline).filter { $0.hasPrefix("db") }.compactMap { line in
       let numbers = line.split { !$0.isNumber }.prefix(3).compactMap { UInt32($0) }
-      guard numbers.count == 3, source.database ?? UInt64(numbers[0]) == numbers[0] else { return nil }
+      guard numbers.count == 3, ofAll || source.database ?? UInt64(numbers[0]) == numbers[0] else {
+        return nil
+      }
       return (UInt64(numbers[0]), Int(numbers[1]), Int(numbers[2]))
     }
   }
