@@ -93,8 +93,8 @@ def test_the_shell_reads_and_writes_paths(raftnode, cluster, tmp_path):
         assert shell.run("raftnode get app") == DOCUMENT.replace(":5", ":20")[:-1] + ',"name":1}\n'
 
 
-@pytest.mark.parametrize(("option", "kind"), [("", b"object"), ("--json-as-strings", b"string")])
-def test_exports_and_imports_carry_documents(raftnode, tmp_path, option, kind):
+@pytest.mark.parametrize("option", ["", "--json-as-strings"])
+def test_exports_and_imports_carry_documents(raftnode, tmp_path, option):
     with Cluster(raftnode, 1, store="memory") as own, own.nodes[0].redis() as client:
         client.insist("JSON.SET", "app", "$", DOCUMENT)
         client.insist("EXPIRE", "app", 1000)
@@ -103,7 +103,7 @@ def test_exports_and_imports_carry_documents(raftnode, tmp_path, option, kind):
             client.insist("FLUSHALL")
             shell.run("raftnode import dump.rdb")
         assert client.insist("GET", "app").text.decode() == DOCUMENT
-        assert client.insist("JSON.TYPE", "app").text == kind
+        assert client.insist("JSON.TYPE", "app").text == b"object"
         assert int(client.insist("TTL", "app").text) > 0
 
 

@@ -232,3 +232,30 @@ def test_each_meaning_of_0_can_be_reached(shell):
     assert "keys: 1" in shell.run("raftnode namespaces show default")
     shell.run("raftnode delete --prefix --all '' --namespace 0")
     assert "keys: 1" in shell.run("raftnode namespaces show 0")
+
+
+# Exports
+
+VALUES = ["false", '"false"', "1.50", "7", '"7"', "null", '"\\ud800"', "[1e999]", '{"a":[]}']
+
+
+def become_owner(node, shell):
+    with node.redis() as redis:
+        redis.insist("ACL", "SETUSER", "team", "on", ">secret", "~*", "&*", "+@all", "owner", "resetdbs", "db=shop")
+    shell.environment |= {"RAFTNODE_USER": "team", "RAFTNODE_PASSWORD": "secret"}
+
+
+@pytest.mark.parametrize("option", ["", "--json-as-strings"])
+@pytest.mark.parametrize("is_owner", [False, True])
+def test_an_export_comes_back_with_equal_values(node, shell, is_owner, option):
+    if is_owner:
+        become_owner(node, shell)
+    shell.run("\n".join(f"raftnode put k{number} '{value}'" for number, value in enumerate(VALUES)))
+    shell.run("raftnode put expiring true --ttl 1h")
+    before = shell.run("raftnode scan")
+    shell.run(f"raftnode export all.rdb {option}; raftnode delete --prefix --all ''; raftnode import all.rdb")
+    assert shell.run("raftnode scan") == before
+    assert "differences: 0" in shell.run("raftnode import all.rdb --compare")
+    with node.redis() as redis:
+        redis.insist("SELECT", "shop" if is_owner else 0)
+        assert int(redis.insist("TTL", "expiring").text) > 0

@@ -68,6 +68,7 @@ package struct RDBExport {
       if database != selected { writer.select(database: database) }
       selected = database
       let isDocument = content == .document && form == .whole
+      if value.kind == .json, !isDocument { writer.noteJSON() }
       writer.begin(
         isDocument ? .module : kind, key: key, expiry: value.expiry.map(offset.date),
         isWholeStream: content == .newerStream && form == .whole)

@@ -35,6 +35,7 @@ package enum RDBFileReader {
   ) throws -> Metadata {
     let (version, isValkey) = try header(input)
     var values = RDBValueReader(input: input, isLenient: true) { try take(.item($0)) }
+    var isJSON = false
     var (database, expiry, notes) = (UInt64(0), UInt64?.none, Metadata())
     while true {
       let code = try input.byte()
@@ -53,7 +54,10 @@ package enum RDBFileReader {
         notes.isShard = true
       case .idleTime: try input.skipLengths(1)
       case .frequency: try input.pass(1)
-      case .note: notes.take(try input.string(), try input.string())
+      case .note:
+        let name = try input.string()
+        if name.elementsEqual(RDBWriter.jsonNote.utf8) { isJSON = true }
+        notes.take(name, try input.string())
       case .library: try take(.library(try input.string()))
       case .earlyLibrary: throw RDBError.unsupported("it has functions of a release candidate of Redis 7")
       case .moduleData:
@@ -63,8 +67,21 @@ package enum RDBFileReader {
         // Only values say how long they are, so nothing after an unknown one can be found.
         guard let type = RDBType(code, isValkey: isValkey) else { throw unknown(code, input, database) }
         let key = RDBKey(try input.string(), in: database)
-        try take(.key(key, type.kind, expiry: expiry.take()))
-        try values.read(type)
+        let isDocument = isJSON && type == .string
+        try take(.key(key, isDocument ? .module : type.kind, expiry: expiry.take()))
+        if isDocument {
+          let texts = RDBValueReader(input: input, isLenient: true) { item in
+            if case .string(let text) = item {
+              try take(.item(.document(text)))
+            } else {
+              try take(.item(item))
+            }
+          }
+          try texts.read(type)
+        } else {
+          try values.read(type)
+        }
+        isJSON = false
         try take(.end)
       }
     }

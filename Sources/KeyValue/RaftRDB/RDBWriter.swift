@@ -8,6 +8,8 @@ package final class RDBWriter {
   static let documentType: UInt64 = 0x45E2_5238_DF91_2C00
   /// The byte that announces a string in the data of a module.
   static let moduleString: UInt8 = 5
+  /// The name of the note that ``noteJSON()`` writes.
+  static let jsonNote = "raftnode-json"
 
   /// Whether streams get the form of Redis 8.8 and Valkey 9.1. It differs from that of earlier versions for elements
   /// of 2^14 - 1, 2^21 - 1 and 2^28 - 1 bytes. No encoding of such an element suits both.
@@ -62,6 +64,9 @@ package final class RDBWriter {
     write(Bytes(name.utf8))
     write(Bytes(text.utf8))
   }
+
+  /// Notes that the next key's string is the text of a JSON value. Redis skips that note, and loads the string.
+  package func noteJSON() { write(note: Self.jsonNote, "") }
 
   package func write(library: Bytes) {
     write(.library)

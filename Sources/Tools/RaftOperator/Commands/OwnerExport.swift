@@ -129,11 +129,14 @@ final class OwnerExport: @unchecked Sendable {
       writer.begin(.stream, key: entry.name, expiry: entry.expiry)
       try RDBStreamValueWriter.copy(dump, to: writer)
     } else {
-      writer.begin(.string, key: entry.name, expiry: entry.expiry)
-      try dump.read { item in
-        if case .string(let text) = item { writer.write(text) }
-        if case .document(let text) = item { writer.write(text) }
+      var text = Bytes()
+      let mark = try dump.read { item in
+        if case .string(let content) = item { text = content }
+        if case .document(let content) = item { text = content }
       }
+      if content == .document || mark == RDBValueEncoder.jsonMark { writer.noteJSON() }
+      writer.begin(.string, key: entry.name, expiry: entry.expiry)
+      writer.write(text)
     }
   }
 
