@@ -88,7 +88,7 @@ struct OptionSourceTests {
     #expect(try node([], variables) == plan("--ip", "h:1", "--key", "cluster.key"))
     let own = ["--certificate", "c", "--authority", "a"]
     #expect(try node(own, variables) == plan(["--ip", "h:1"] + own))
-    #expect(try startup(["--ip", "h:1"], ["RAFTNODE_KEY": ""]).warnings.count == 1)
+    #expect(throws: (any Error).self) { try node(["--ip", "h:1"], ["RAFTNODE_KEY": ""]) }
   }
 
   @Test("without an authority, a certificate is used beside the key, unless it is from a lower source")
@@ -115,7 +115,9 @@ struct OptionSourceTests {
     #expect(try node(["--ip=h:1", "-d"], ["RAFTNODE_STORE": "memory"]).settings.store == .database)
   }
 
-  @Test("the variables of Kubernetes and of commands are left alone, and a typo gets a warning")
+  @Test(
+    "the variables of Kubernetes and of commands are left alone, and a typo is refused unless its option is set"
+  )
   func otherVariables() throws {
     var variables = [
       "RAFTNODE_PORT": "tcp://10.0.0.1:5000", "RAFTNODE_SERVICE_HOST": "10.0.0.1", "RAFTNODE_ADDRS": "a:1",
@@ -126,8 +128,10 @@ struct OptionSourceTests {
     #expect(try node(["--ip=h:1"], variables) == plan("--ip=h:1"))
     #expect(try startup(["--ip=h:1"], variables).warnings == [])
     variables["RAFTNODE_KEY_FILE"] = "k"
+    #expect(throws: (any Error).self) { try node(["--ip=h:1"], variables) }
     #expect(
-      try startup(["--ip=h:1"], variables).warnings.first?.hasSuffix("did you mean RAFTNODE_KEY?") == true)
+      try startup(["--ip=h:1", "--key=k"], variables).warnings.first?.hasSuffix("did you mean RAFTNODE_KEY?")
+        == true)
   }
 
   @Test("a number in JSON may have an exponent")

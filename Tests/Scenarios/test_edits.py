@@ -259,3 +259,36 @@ def test_an_export_comes_back_with_equal_values(node, shell, is_owner, option):
     with node.redis() as redis:
         redis.insist("SELECT", "shop" if is_owner else 0)
         assert int(redis.insist("TTL", "expiring").text) > 0
+
+
+# Options and fields
+
+
+@pytest.mark.parametrize(
+    ("variables", "advice"),
+    [
+        ("RAFTNODE_PEER=127.0.0.1:2", "RAFTNODE_PEERS?"),
+        ("RAFTNODE_VOLUEM=data", "RAFTNODE_VOLUME?"),
+        ("RAFTNODE_KEY_FILE=key", "RAFTNODE_KEY?"),
+        ("RAFTNODE_CERT=file", "RAFTNODE_CERTIFICATE?"),
+        ("RAFTNODE_REQUIREPASS=hunter2", "raftnode user add"),
+        ("RAFTNODE_KEY=", "is empty in RAFTNODE_KEY"),
+        ("RAFTNODE_CERTIFICATE=", "is empty in RAFTNODE_CERTIFICATE"),
+        ("RAFTNODE_CONFIG=empty.conf", "is empty in empty.conf:1"),
+    ],
+)
+def test_a_node_refuses_an_option_that_would_be_missed(shell, variables, advice):
+    output = shell.run(f"echo 'key =' > empty.conf; {variables} raftnode --ip 127.0.0.1:1 --check-config", 64)
+    assert advice in output and "hunter2" not in output
+
+
+@pytest.mark.parametrize(
+    "variables",
+    [
+        "RAFTNODE_IMAGE=a RAFTNODE_ID=1 RAFTNODE_VOLUME_SIZE=1 RAFTNODE_FENCING_TOKEN=1 RAFTNODE_PEERS=",
+        "RAFTNODE_PORT=tcp://127.0.0.1:1 RAFTNODE_PORT_1_TCP_PORT=1 RAFTNODE_SERVICE_PORT=1",
+        "RAFTNODE_KEY=key RAFTNODE_KEY_FILE=key RAFTNODE_CERTIFICATE= RAFTNODE_AUTHORITY=",
+    ],
+)
+def test_other_variables_are_harmless(shell, variables):
+    shell.run(f"raftnode key new key; {variables} raftnode --ip 127.0.0.1:1 --check-config")

@@ -75,9 +75,9 @@ def test_a_directive_gets_the_same_advice_everywhere(
         f"echo '{name} {value}' > file; {CHECK} --provision file",
         f"echo 'config set {name} {value}' > file; {CHECK} --provision file",
         f"raftnode config set {name} {value} --ip {node.address}",
+        f"RAFTNODE_{name.upper()}={value} {CHECK}",
     ):
         errors.append(shell.run(script, status=64))
-    errors.append(shell.run(f"RAFTNODE_{name.upper()}={value} {CHECK}"))
     for text in errors:
         assert advice in text and PASSWORD not in text
 

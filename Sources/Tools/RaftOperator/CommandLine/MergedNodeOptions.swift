@@ -25,6 +25,10 @@ package struct MergedNodeOptions {
   private let flags: [String]
   /// The options that a rival from an earlier source has replaced.
   private var replaced: [ValueWithSource] = []
+  /// The options of encryption that a source leaves empty.
+  private var emptySecrets: [ValueWithSource] = []
+  /// The variables that begin like ours, and name no option.
+  private var strayVariables: [String] = []
 
   package static let commandLine = "command line"
   private static let prefix = "RAFTNODE_"
@@ -52,6 +56,8 @@ package struct MergedNodeOptions {
       try add(try options(in: file))
     }
     try addCertificateBesideKey()
+    try checkStrayVariables()
+    try checkEmptySecrets()
   }
 
   /// Returns the variable of an option.
@@ -104,9 +110,7 @@ package struct MergedNodeOptions {
       }
       guard !option.value.isEmpty else {
         // Templates leave unused values empty. But a secret that wasn't filled in must not go unnoticed.
-        if ["key", "certificate"].contains(option.name) {
-          warnings.append("--\(option.name) is empty in \(option.origin), and has no effect")
-        }
+        if ["key", "certificate"].contains(option.name) { emptySecrets.append(option) }
         continue
       }
       guard flags.contains(option.name) else {
@@ -144,15 +148,50 @@ package struct MergedNodeOptions {
       if let name = names.first(where: { Self.variable(of: $0) == variable }) {
         return ValueWithSource(name: name, value: Self.content(of: value), origin: variable)
       }
-      if !Self.hasOtherUse(variable, value) {
-        let directive = variable.dropFirst(Self.prefix.count).lowercased().replacing("_", with: "-")
-        let advice =
-          RedisConfDirectiveAdvice.refusal(of: directive).map { "; \($0)" }
-          ?? similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
-        warnings.append("\(variable) is not an option, and has no effect\(advice)")
-      }
+      if !Self.hasOtherUse(variable, value) { strayVariables.append(variable) }
       return nil
     }
+  }
+
+  private func isGiven(_ name: String) -> Bool { given.contains { $0.name == name } }
+
+  /// Refuses an empty secret, unless the other one protects the node. It would otherwise start without encryption.
+  private mutating func checkEmptySecrets() throws(UsageError) {
+    for option in emptySecrets {
+      let remark = "--\(option.name) is empty in \(option.origin)"
+      guard isGiven("key") || isGiven("certificate") else {
+        throw UsageError("\(remark); name its file there, or remove it to run without encryption")
+      }
+      warnings.append("\(remark), and has no effect")
+    }
+  }
+
+  /// Refuses a variable that is clearly meant as an option, and warns of the others. With only a warning for `RAFTNODE_PEER`, each
+  /// node would form a cluster of its own.
+  private mutating func checkStrayVariables() throws(UsageError) {
+    for variable in strayVariables {
+      let directive = variable.dropFirst(Self.prefix.count).lowercased().replacing("_", with: "-")
+      if let refusal = RedisConfDirectiveAdvice.refusal(of: directive) {
+        throw UsageError("\(variable) is not an option; \(refusal)")
+      }
+      let meant = option(missedBy: directive)
+      let advice = (meant ?? similar(to: variable)).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
+      if let meant, !isGiven(meant) { throw UsageError("\(variable) is not an option\(advice)") }
+      warnings.append("\(variable) is not an option, and has no effect\(advice)")
+    }
+  }
+
+  /// Returns the option that a name misspells or abbreviates. A longer name, such as `volume-size`, may be another program's.
+  private func option(missedBy name: String) -> String? {
+    let suffix = ["-file", "-path", "-dir"].first { name.hasSuffix($0) } ?? ""
+    let typed = Self.letters(String(name.dropLast(suffix.count)))
+    let misses = names.compactMap { option -> (name: String, distance: Int)? in
+      let letters = Self.letters(option)
+      let distance = Array(typed.prefix(64)).difference(from: Array(letters)).count
+      let isMiss = distance <= (letters.count < 4 ? 1 : 2) || typed.count >= 3 && letters.hasPrefix(typed)
+      return isMiss ? (option, distance) : nil
+    }
+    return misses.min { $0.distance < $1.distance }?.name
   }
 
   /// Returns a value without the quotes and the comment that Docker and systemd keep from a file of variables.
