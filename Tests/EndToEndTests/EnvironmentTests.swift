@@ -46,7 +46,7 @@ extension EndToEnd {
         #expect(try node.ask("\u{FEFF}" + Request.put("a", "1")).isSuccess)
         for (fields, warning) in [
           (#""type":"put","key":"a","value":2,"ttl":60,"TTL":6"#, "'TTL' is ignored; did you mean 'ttl'?"),
-          (#""type":"get","key":"a","namspace":"n""#, "did you mean 'namespace'?"),
+          (#""type":"get","key":"a","consistncy":"stale""#, "did you mean 'consistency'?"),
           (#""type":"batch","ops":[{"type":"put","key":"a","value":{"ex":1},"amount":1}]"#, "'amount'"),
         ] {
           let answer = try node.ask("{\(fields)}")

@@ -292,3 +292,34 @@ def test_a_node_refuses_an_option_that_would_be_missed(shell, variables, advice)
 )
 def test_other_variables_are_harmless(shell, variables):
     shell.run(f"raftnode key new key; {variables} raftnode --ip 127.0.0.1:1 --check-config")
+
+
+PUT = {"type": "put", "key": "k", "value": "theirs"}
+
+
+@pytest.mark.parametrize(
+    ("asked", "meant"),
+    [
+        ({"type": "get", "key": "k", "Namespace": "shop"}, "'namespace'"),
+        ({"type": "get_path", "key": "k", "path": "$", "db": 1}, "'namespace'"),
+        ({"type": "scan", "Prefix": "tmp/"}, "'prefix'"),
+        ({"type": "watch", "key": "k", "From": 1}, "'from'"),
+        ({"type": "history", "key": "k", "namspace": "shop"}, "'namespace'"),
+        ({"type": "config", "Namespace": "shop"}, "'namespace'"),
+        (PUT | {"if_match": 1}, "if_version"),
+        (PUT | {"If-None-Match": "*"}, "if_absent"),
+        (PUT | {"ifmatch": 1, "if_value": "ours"}, "if_version"),
+        (PUT | {"if_unchanged_since": 1}, "if_version"),
+        ({"type": "batch", "ops": [PUT | {"ifExists": True}]}, "if_version"),
+        ({"type": "batch", "ops": [PUT], "if_version": 1}, "operation"),
+        ({"type": "revert", "key": "k", "to": 1, "if_match": 1}, "if_unchanged_since"),
+        ({"type": "namespace", "action": "remove", "namespace": "default", "if_empty": True}, "no conditions"),
+    ],
+)
+def test_a_field_that_would_be_missed_is_refused(node, asked, meant):
+    with node.json() as client:
+        client.insist(PUT | {"value": "ours", "iface": "eth0"})
+        reply = client.ask(asked)
+        assert code(reply) == "misspelled_field" and meant in reply["error"]["message"]
+        own = {"key": "k", "trace": 7, "if_match": 1, "Limit": 2}
+        assert client.insist(own | {"type": "get"})["data"].items() >= (own | {"value": "ours"}).items()

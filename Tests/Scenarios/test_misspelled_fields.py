@@ -54,8 +54,7 @@ def test_a_misspelled_write_is_refused(client: JSONClient, write: JSON, meant: s
         PUT | {"amount": 5, "sequence": 1, "Limit": 1},
         PUT | {"value": {"TTL": 1}},
         DELETE | {"TTL": 60},
-        {"type": "get", "key": "lock", "Namespace": "shop"},
-        {"type": "config", "Namespace": "shop"},
+        {"type": "get", "key": "lock", "Consistency": "stale"},
     ],
 )
 def test_other_extra_fields_are_allowed(client: JSONClient, other: JSON) -> None:

@@ -1,8 +1,8 @@
 import RaftCore
 
 /// Notices fields that a request ignores although their sender clearly meant a known one, such as `TTL` or
-/// `ifAbsent`. A write would then do something else than its sender wants, so it is refused. Clients may send
-/// fields of their own, so any other request still runs, with a warning.
+/// `ifAbsent`. If the request would then change or read something else than its sender wants, it is refused. Clients may
+/// send fields of their own, so any other request still runs, with a warning.
 enum MisspelledFieldDetector {
   /// The fields that change what a request does, the most frequent first.
   private static let fields: [StaticString] = [
@@ -23,20 +23,21 @@ enum MisspelledFieldDetector {
   /// Returns the warning for the first such field of a request or of its operations; nil if there is none.
   static func text(for document: JSONDocument, _ kind: JSONRequest.Kind) -> String? {
     for member in document.members where !fields.contains(where: { document.text.has($0, at: member.name) }) {
-      if let text = text(for: document.text[member.name].dropFirst().dropLast()) { return text }
+      if let text = text(for: document.text[member.name].dropFirst().dropLast(), kind) { return text }
     }
     guard kind == .batch else { return nil }
     for operation in document["ops"]?.elements ?? [] {
       for name in operation.names ?? [] {
-        if let text = text(for: name) { return text }
+        if let text = text(for: name, kind) { return text }
       }
     }
     return nil
   }
 
-  private static func text(for name: ArraySlice<UInt8>) -> String? {
-    guard name.count <= 16, !fields.contains(where: { $0.withUTF8Buffer { $0.elementsEqual(name) } })
-    else { return nil }
+  private static func text(for name: ArraySlice<UInt8>, _ kind: JSONRequest.Kind) -> String? {
+    guard !fields.contains(where: { $0.withUTF8Buffer { $0.elementsEqual(name) } }) else { return nil }
+    if isCondition(name), writesKeys(kind) { return "the field '\(shown(name))' is ignored" }
+    guard name.count <= 16 else { return nil }
     let typed = letters(name)
     let meant =
       synonyms[String(decoding: typed, as: UTF8.self)]
@@ -46,35 +47,81 @@ enum MisspelledFieldDetector {
     }
   }
 
-  // MARK: - Writes
+  // MARK: - Refusals
 
-  /// Returns why a write is refused: it has a misspelled form of one of its fields, and lacks the real one.
+  /// Returns why a request is refused: it has a misspelled form of one of its fields and lacks the real one, or it is a write
+  /// with a condition that it doesn't take.
   ///
-  /// - Parameter hasWarning: Whether ``text(for:_:)`` has found anything. Without that, a write of keys needs no second look.
+  /// - Parameter hasWarning: Whether ``text(for:_:)`` has found anything. Without that, a request for keys needs no second look.
   static func refusal(of document: JSONDocument, _ kind: JSONRequest.Kind, hasWarning: Bool) -> String? {
+    var isWrite = true
     switch kind {
-    case .put, .delete, .incr, .batch: guard hasWarning else { return nil }
+    case .put, .delete, .incr: guard hasWarning else { return nil }
+    case .batch:
+      guard
+        hasWarning || document["if_absent"] != nil || document["if_value"] != nil
+          || document["if_version"] != nil
+      else {
+        return nil
+      }
+    case .get, .getPath, .scan, .watch, .history, .getAt, .diff:
+      guard hasWarning else { return nil }
+      isWrite = false
     case .putPath, .merge, .revert, .eraseVersions: break
-    case .config, .session, .lease, .transfer, .member, .site, .user, .backup: break
+    case .config, .namespace, .session, .lease, .transfer, .member, .site, .user, .backup: break
     default: return nil
     }
     let names = document.members.map { document.text[$0.name].dropFirst().dropLast() }
-    var own = writeFields(of: kind)
-    if kind == .config, document["value"] == nil { own = ["value"] }
-    if [.put, .delete, .incr, .batch, .putPath, .merge].contains(kind) {
+    var own = decidingFields(of: kind)
+    if kind == .config, document["value"] == nil { own = ["value", "namespace"] }
+    if writesKeys(kind) {
       own += ["session", "version", "keep", "auth"] + (document["session"] == nil ? [] : ["seq", "acked"])
     }
     if let text = mistake(among: names, for: own) { return text }
+    if isWrite, let text = unknownCondition(among: names, of: kind) { return text }
     guard kind == .batch else { return nil }
     for (number, operation) in (document["ops"]?.elements ?? []).enumerated() {
-      let own = operation["type"]?.string.flatMap(JSONRequest.Kind.init).map(writeFields) ?? []
-      if let text = mistake(among: operation.names ?? [], for: own) { return "operation \(number): \(text)" }
+      guard let kind = operation["type"]?.string.flatMap(JSONRequest.Kind.init), let names = operation.names
+      else { continue }
+      let text =
+        mistake(among: names, for: decidingFields(of: kind)) ?? unknownCondition(among: names, of: kind)
+      if let text { return "operation \(number): \(text)" }
     }
     return nil
   }
 
-  /// Returns the optional fields that decide what a request changes, or whether it changes anything.
-  private static func writeFields(of kind: JSONRequest.Kind) -> [String] {
+  private static func writesKeys(_ kind: JSONRequest.Kind) -> Bool {
+    [.put, .delete, .incr, .batch, .putPath, .merge].contains(kind)
+  }
+
+  /// Whether a name begins with the word `if`, unlike `iface`.
+  private static func isCondition(_ name: ArraySlice<UInt8>) -> Bool {
+    guard name.prefix(2).map({ $0 | 0x20 }).elementsEqual("if".utf8) else { return false }
+    let rest = name.dropFirst(2)
+    return !(0x61...0x7A).contains(rest.first ?? 0)
+      || ["match", "no", "exist", "present", "eq", "unmodified", "unchanged"].contains {
+        rest.starts(with: $0.utf8)
+      }
+  }
+
+  private static func unknownCondition(among names: [ArraySlice<UInt8>], of kind: JSONRequest.Kind) -> String?
+  {
+    let own = decidingFields(of: kind).filter { $0.hasPrefix("if_") }
+    let unknown = names.first { name in isCondition(name) && !own.contains { name.elementsEqual($0.utf8) } }
+    guard let unknown else { return nil }
+    let advice =
+      kind == .batch
+      ? "give each operation its own conditions"
+      : own.isEmpty ? "this request takes no conditions" : "this request takes \(own.joined(separator: ", "))"
+    return "there is no condition '\(shown(unknown))' here; \(advice)"
+  }
+
+  private static func shown(_ name: ArraySlice<UInt8>) -> String {
+    String(decoding: name.prefix(64), as: UTF8.self)
+  }
+
+  /// Returns the optional fields that decide which data a request changes or reads, or whether it changes anything.
+  private static func decidingFields(of kind: JSONRequest.Kind) -> [String] {
     let ofKeys = ["namespace", "if_absent", "if_value", "if_version"]
     return switch kind {
     case .put: ofKeys + ["ttl", "renewable"]
@@ -84,7 +131,10 @@ enum MisspelledFieldDetector {
     case .batch: ["namespace"]
     case .config: ["namespace", "name", "force"]
     case .revert: ["namespace", "if_unchanged_since"]
-    case .eraseVersions: ["namespace"]
+    case .eraseVersions, .get, .getPath, .history, .getAt: ["namespace"]
+    case .scan: ["namespace", "prefix", "from", "to", "cursor"]
+    case .watch: ["namespace", "prefix", "from"]
+    case .diff: ["namespace", "to", "cursor"]
     case .session: ["close"]
     case .lease: ["on"]
     case .transfer: ["addr"]

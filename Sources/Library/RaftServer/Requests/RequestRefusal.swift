@@ -41,7 +41,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     case tooManySessions = "too_many_sessions"
     /// The snapshot id or offset is invalid.
     case badSnapshot = "bad_snapshot"
-    /// A write has a misspelled form of one of its fields, and lacks the real one.
+    /// A request has a misspelled form of one of its fields and lacks the real one, or a condition that it doesn't take.
     case misspelledField = "misspelled_field"
     /// The condition is invalid.
     case badCondition = "bad_condition"
