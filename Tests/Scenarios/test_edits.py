@@ -323,3 +323,38 @@ def test_a_field_that_would_be_missed_is_refused(node, asked, meant):
         assert code(reply) == "misspelled_field" and meant in reply["error"]["message"]
         own = {"key": "k", "trace": 7, "if_match": 1, "Limit": 2}
         assert client.insist(own | {"type": "get"})["data"].items() >= (own | {"value": "ours"}).items()
+
+
+# Secrets
+
+
+@pytest.mark.parametrize("kept", [1, 5])
+def test_no_watch_returns_an_erased_value(node, kept):
+    with node.json() as client, node.json(10) as live, node.json(10) as late:
+        client.insist({"type": "config", "namespace": "default", "name": "keep-versions", "value": kept})
+        live.insist({"type": "watch", "prefix": "app/"})
+        start = client.insist({"type": "put", "key": "app/db", "value": "hunter2", "version": True})["version"]
+        for key in ["app/other", "app/db"]:
+            client.insist({"type": "put", "key": key, "value": "public"})
+        assert [json.loads(live.read_line())["value"] for _ in range(3)] == ["hunter2", "public", "public"]
+        erased = client.insist({"type": "erase_versions", "key": "app/db"})["revision"]
+        client.insist({"type": "put", "key": "app/db", "value": "later"})
+        assert json.loads(live.read_line())["value"] == "later"
+        for chosen in [{"key": "app/db"}, {"prefix": ""}]:
+            late.insist({"type": "watch", "from": start} | chosen)
+            assert code(json.loads(late.read_line())) == "compacted"
+        for key, first, value in [("app/other", start, "public"), ("app/db", erased, "later")]:
+            late.insist({"type": "watch", "id": key, "key": key, "from": first})
+            assert json.loads(late.read_line())["value"] == value
+
+
+def test_many_erasures_uncover_no_value(node):
+    keys = [f"k{number}" for number in range(1100)]
+    with node.json(30) as client, node.redis() as redis:
+        client.insist({"type": "config", "namespace": "default", "name": "keep-versions", "value": 5})
+        start = client.insist({"type": "put", "key": "k0", "value": "hunter2", "version": True})["version"]
+        redis.insist("MSET", *(word for key in keys for word in (key, "public")))
+        for key in keys:
+            client.insist({"type": "erase_versions", "key": key})
+        client.insist({"type": "watch", "key": "k0", "from": start})
+        assert code(json.loads(client.read_line())) == "compacted"

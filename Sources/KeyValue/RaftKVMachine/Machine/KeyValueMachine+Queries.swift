@@ -107,6 +107,9 @@ extension KeyValueMachine {
       return .forgotten(before: keyspace.history.forgottenThrough + 1)
     }
     for place in page.items.indices {
+      if let erasure = keyspace.history.erasure(of: page.items[place].event) {
+        return .forgotten(before: erasure)
+      }
       guard keyspace.complete(&page.items[place].event) else {
         return .forgotten(before: keyspace.formerPages.forgottenThrough.revision + 1)
       }

@@ -225,6 +225,8 @@ struct VersionOperationRunner {
   private mutating func erase(at slot: Int, _ store: inout Keyspace) throws(CommandError) {
     var timeline = KeyTimeline(operation.key, in: operation.namespace, &store)
     try store.meter.charge(WorkMeter.changeUnits + timeline.list.count * WorkMeter.visitUnits)
+    // A watch may reach further back than the versions do.
+    store.history.forget(valuesOf: operation.key, in: operation.namespace, before: store.revision)
     guard !timeline.list.isEmpty else { return }
     // Nothing can fail from here on. Undoing would need a copy of each value.
     timeline.catchUp(&store)

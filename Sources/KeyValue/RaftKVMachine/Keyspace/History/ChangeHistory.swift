@@ -124,6 +124,9 @@ package struct ChangeHistory: Sendable {
   private var firstIndex = UInt64.max
   /// The namespaces that were removed since the oldest remembered change, with the revisions of that.
   private var removals: [(namespace: Bytes, index: UInt64)] = []
+  /// The hashes of the stored keys whose versions were erased, with the revisions of that, oldest first.
+  private var erasures: [(hash: UInt64, index: UInt64)] = []
+  private static var erasuresMax: Int { 1_024 }
 
   /// Creates an empty history.
   ///
@@ -180,6 +183,27 @@ package struct ChangeHistory: Sendable {
 
   /// Returns the revision before which the changes of a namespace are hidden; 0 if none are.
   func removal(of namespace: Bytes) -> UInt64 { removals.first { $0.namespace == namespace }?.index ?? 0 }
+
+  /// Hides the earlier values of a key whose versions are being erased. The changes of other keys stay, and so do their watches.
+  mutating func forget(valuesOf key: Bytes, in namespace: Bytes, before index: UInt64) {
+    if erasures.count == Self.erasuresMax {
+      let oldest = erasures.removeFirst().index
+      while count > 0, queue[0].index < oldest { forgetFirst() }
+    }
+    erasures.append((Self.hash(of: key, in: namespace), index))
+  }
+
+  /// Returns the revision of the erasure that hides an event; nil if none does.
+  func erasure(of event: KeyEvent) -> UInt64? {
+    guard event.index < erasures.last?.index ?? 0, case .put = event.content, let namespace = event.namespace
+    else { return nil }
+    let hash = Self.hash(of: event.key, in: namespace)
+    return erasures.last { $0.hash == hash && event.index < $0.index }?.index
+  }
+
+  private static func hash(of key: Bytes, in namespace: Bytes) -> UInt64 {
+    ByteHash.hash(KeyLayout.storedKey(namespace: namespace, key: key), seed: 0)
+  }
 
   /// Records that a command ran, which may have changed something.
   mutating func begin(_ revision: UInt64) { firstIndex = min(firstIndex, revision) }
