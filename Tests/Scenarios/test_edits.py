@@ -1,6 +1,7 @@
 """An edit never destroys what it doesn't name."""
 
 import json
+import threading
 
 import pytest
 from harness.cluster import Cluster, eventually
@@ -259,6 +260,38 @@ def test_an_export_comes_back_with_equal_values(node, shell, is_owner, option):
     with node.redis() as redis:
         redis.insist("SELECT", "shop" if is_owner else 0)
         assert int(redis.insist("TTL", "expiring").text) > 0
+
+
+def test_an_owners_export_is_of_one_moment(node, shell):
+    become_owner(node, shell)
+    is_over = threading.Event()
+
+    def rename():
+        while not is_over.is_set():
+            redis.insist("RENAME", "a", "z")
+            redis.insist("RENAME", "z", "a")
+
+    with node.redis() as redis:
+        redis.insist("AUTH", "team", "secret")
+        redis.insist("MSET", "a", 1, *(word for number in range(1100) for word in (f"m{number}", 1)))
+        renamer = threading.Thread(target=rename)
+        renamer.start()
+        try:
+            counts = [json.loads(shell.run(f"raftnode export {run}.rdb --json"))["keys"] for run in range(8)]
+        finally:
+            is_over.set()
+            renamer.join()
+    assert counts == [1101] * 8
+
+
+def test_an_owners_export_says_if_it_needs_several_reads(node, shell):
+    shell.run("raftnode config set reply-limit 1mb -n shop")
+    become_owner(node, shell)
+    with node.redis() as redis:
+        redis.insist("AUTH", "team", "secret")
+        redis.pipeline(["SET", number, "x" * 400_000] for number in range(4))
+    output = shell.run("raftnode export all.rdb")
+    assert "not of one moment" in output and "reply-limit" in output and "4 keys" in output
 
 
 # Options and fields

@@ -66,6 +66,11 @@ struct ExportCommand: OperatorCommand {
         omit: { omit("\($0.title): \($1)") },
         output: output)
       try run(export, asOwnerOf: owned)
+      if let obstacle = export.obstacleToOneRead {
+        line.warn(
+          "the file is not of one moment, so it may lack or repeat a key that was renamed meanwhile; stop the writers, or "
+            + "ask an admin for the export. One script can't read all keys: \(obstacle)")
+      }
       try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
       line.end()
       return try conclude(

@@ -7,7 +7,7 @@ import RaftRDB
 /// Writes the keys and functions of an owner's namespace as a file that Redis loads.
 ///
 /// It reads them with the owner's own commands, so it has the owner's permissions, limits and turns. A snapshot would make a node
-/// copy the data of all teams.
+/// copy the data of all teams. So the file is of one moment only if one command can read all keys.
 ///
 /// `@unchecked Sendable`: one task uses it, while its creator waits.
 final class OwnerExport: @unchecked Sendable {
@@ -15,6 +15,17 @@ final class OwnerExport: @unchecked Sendable {
   private(set) var libraries = 0
   /// The number of keys that the owner's commands can't read.
   private var refusals = 0
+  /// The reason why the keys had to be read one after another; nil if one command has read them.
+  private(set) var obstacleToOneRead: String?
+
+  /// Returns the name, the expiry and the dump of each key.
+  private static let script = """
+    local keys = redis.call('KEYS', '*')
+    for index, key in ipairs(keys) do
+      keys[index] = {key, redis.call('PEXPIRETIME', key), redis.call('DUMP', key)}
+    end
+    return keys
+    """
 
   /// The number of values that are read at a time.
   private static let batchCount = 32
@@ -42,6 +53,38 @@ final class OwnerExport: @unchecked Sendable {
       libraries += 1
     }
     writer.select(database: 0)
+    func take(_ entries: [Entry]) throws {
+      for entry in entries { try write(entry, to: writer) }
+      if let failure { throw failure }
+    }
+    if let entries = try await readAtOnce(from: store) {
+      try take(entries)
+    } else {
+      try await Self.readInTurn(from: store, take)
+    }
+    RDBExportPolicy.finish(writer, lackingKeys: omissions)
+    if let failure { throw failure }
+  }
+
+  /// Returns nil if the owner's limits or permissions don't allow that.
+  private func readAtOnce(from store: KeyValueStore) async throws -> [Entry]? {
+    let reply: Reply
+    do throws(KeyValueError) { reply = try await store.command(["EVAL_RO", Self.script, "0"]) } catch {
+      guard error.code == .forbidden || error.code == .commandFailed else { throw error }
+      obstacleToOneRead = error.message
+      return nil
+    }
+    return try Self.items(reply).map { row throws -> Entry in
+      let parts = Self.items(row)
+      guard parts.count == 3, case .bulk(let name) = parts[0], case .integer(let time) = parts[1] else {
+        throw NodeError.unreadable("the node")
+      }
+      guard case .bulk(let dump) = parts[2] else { return Entry(name: name) }
+      return Entry(name: name, expiry: UInt64(exactly: time), dump: dump)
+    }
+  }
+
+  private static func readInTurn(from store: KeyValueStore, _ take: ([Entry]) throws -> Void) async throws {
     var cursor = "0"
     var last: Bytes?
     repeat {
@@ -50,15 +93,10 @@ final class OwnerExport: @unchecked Sendable {
       cursor = String(decoding: next, as: UTF8.self)
       var names = Self.newNames(in: Self.items(page[1]), after: &last)[...]
       while !names.isEmpty {
-        for entry in try await Self.read(Array(names.prefix(Self.batchCount)), from: store) {
-          try write(entry, to: writer)
-        }
-        if let failure { throw failure }
+        try take(try await Self.read(Array(names.prefix(Self.batchCount)), from: store))
         names = names.dropFirst(Self.batchCount)
       }
     } while cursor != "0"
-    RDBExportPolicy.finish(writer, lackingKeys: omissions)
-    if let failure { throw failure }
   }
 
   /// Returns the names in a page that no earlier page had, because Redis refuses a file that has a key twice. SCAN returns
