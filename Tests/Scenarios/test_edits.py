@@ -305,6 +305,9 @@ def test_an_owners_export_says_if_it_needs_several_reads(node, shell):
         ("RAFTNODE_KEY_FILE=key", "RAFTNODE_KEY?"),
         ("RAFTNODE_CERT=file", "RAFTNODE_CERTIFICATE?"),
         ("RAFTNODE_REQUIREPASS=hunter2", "raftnode user add"),
+        ("RAFTNODE_REQUIRE_PASS=hunter2", "raftnode user add"),
+        ("RAFTNODE_DATA_DIR=data", "RAFTNODE_VOLUME?"),
+        ("RAFTNODE_DIR=data", "--volume"),
         ("RAFTNODE_KEY=", "is empty in RAFTNODE_KEY"),
         ("RAFTNODE_CERTIFICATE=", "is empty in RAFTNODE_CERTIFICATE"),
         ("RAFTNODE_CONFIG=empty.conf", "is empty in empty.conf:1"),
@@ -319,6 +322,7 @@ def test_a_node_refuses_an_option_that_would_be_missed(shell, variables, advice)
     "variables",
     [
         "RAFTNODE_IMAGE=a RAFTNODE_ID=1 RAFTNODE_VOLUME_SIZE=1 RAFTNODE_FENCING_TOKEN=1 RAFTNODE_PEERS=",
+        "RAFTNODE_PORT=1 RAFTNODE_DIR=data RAFTNODE_VOLUME=data RAFTNODE_LOG_DIR=logs RAFTNODE_SIZE=3",
         "RAFTNODE_PORT=tcp://127.0.0.1:1 RAFTNODE_PORT_1_TCP_PORT=1 RAFTNODE_SERVICE_PORT=1",
         "RAFTNODE_KEY=key RAFTNODE_KEY_FILE=key RAFTNODE_CERTIFICATE= RAFTNODE_AUTHORITY=",
     ],

@@ -166,15 +166,25 @@ package struct MergedNodeOptions {
     }
   }
 
+  /// The options that common names stand for. Beside its option, such a variable belongs to a script that has set both.
+  private static let counterparts = [
+    "port": "ip", "bind": "ip", "dir": "volume", "data": "volume", "data-dir": "volume",
+    "data-path": "volume",
+  ]
+
   /// Refuses a variable that is clearly meant as an option, and warns of the others. With only a warning for `RAFTNODE_PEER`, each
   /// node would form a cluster of its own.
   private mutating func checkStrayVariables() throws(UsageError) {
     for variable in strayVariables {
       let directive = variable.dropFirst(Self.prefix.count).lowercased().replacing("_", with: "-")
-      if let refusal = RedisConfDirectiveAdvice.refusal(of: directive) {
+      let counterpart = Self.counterparts[directive]
+      let refusal = [directive, directive.replacing("-", with: "")].compactMap(
+        RedisConfDirectiveAdvice.refusal
+      ).first
+      if let refusal, counterpart.map(isGiven) != true {
         throw UsageError("\(variable) is not an option; \(refusal)")
       }
-      let meant = option(missedBy: directive)
+      let meant = counterpart ?? option(missedBy: directive)
       let advice = (meant ?? similar(to: variable)).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
       if let meant, !isGiven(meant) { throw UsageError("\(variable) is not an option\(advice)") }
       warnings.append("\(variable) is not an option, and has no effect\(advice)")
@@ -188,7 +198,7 @@ package struct MergedNodeOptions {
     let misses = names.compactMap { option -> (name: String, distance: Int)? in
       let letters = Self.letters(option)
       let distance = Array(typed.prefix(64)).difference(from: Array(letters)).count
-      let isMiss = distance <= (letters.count < 4 ? 1 : 2) || typed.count >= 3 && letters.hasPrefix(typed)
+      let isMiss = distance <= (letters.count < 5 ? 1 : 2) || typed.count >= 4 && letters.hasPrefix(typed)
       return isMiss ? (option, distance) : nil
     }
     return misses.min { $0.distance < $1.distance }?.name
