@@ -66,11 +66,13 @@ final class OwnerExport: @unchecked Sendable {
     if let failure { throw failure }
   }
 
-  /// Returns nil if the owner's limits or permissions don't allow that.
+  /// Returns nil if the owner's limits or permissions don't allow that, or the cluster has no time for so long a read.
   private func readAtOnce(from store: KeyValueStore) async throws -> [Entry]? {
     let reply: Reply
     do throws(KeyValueError) { reply = try await store.command(["EVAL_RO", Self.script, "0"]) } catch {
-      guard error.code == .forbidden || error.code == .commandFailed else { throw error }
+      guard [.forbidden, .commandFailed, .tooLarge].contains(error.code) || error.code.isTemporary else {
+        throw error
+      }
       obstacleToOneRead = error.message
       return nil
     }
@@ -136,7 +138,9 @@ final class OwnerExport: @unchecked Sendable {
       else { return Entry(name: name) }
       return Entry(name: name, expiry: UInt64(exactly: time), dump: dump)
     } catch {
-      guard error.code == .forbidden || error.code == .commandFailed else { throw error }
+      guard [.forbidden, .commandFailed, .tooLarge].contains(error.code) || error.code.isTemporary else {
+        throw error
+      }
       return Entry(name: name, refusal: error.message)
     }
   }
