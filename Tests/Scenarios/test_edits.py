@@ -140,10 +140,15 @@ def test_put_asks_if_the_selected_types_differ(shell):
     assert shell.run("raftnode get list") == '["a",1]\n'
 
 
-def test_a_user_who_may_not_read_can_still_put(node, shell):
+def test_a_user_who_may_not_read_names_the_type_of_json(node, shell):
     with node.redis() as redis:
         redis.insist("ACL", "SETUSER", "writer", "on", ">secret", "%W~*", "+@all")
-    shell.run("RAFTNODE_USER=writer RAFTNODE_PASSWORD=secret raftnode put count 1")
+    shell.run("""raftnode put app '{"size":1}'; echo '{"size":2}' >app.json""")
+    put = "RAFTNODE_USER=writer RAFTNODE_PASSWORD=secret raftnode put"
+    for words in ("app --file app.json", "password 493817"):
+        assert "add --document or --string" in shell.run(f"{put} {words}", 64)
+    shell.run(f"{put} color blue; {put} app --file app.json --document")
+    assert shell.run("raftnode get app --path size").strip() == "2"
 
 
 # Versions

@@ -9,15 +9,22 @@ enum ValueType {
 
   /// Chooses the type of a text for which no option has named one. It is that of the values that the text replaces.
   ///
-  /// - Parameter replaced: Reads the kinds of those values.
-  init(of text: Bytes, isFile: Bool, replacing replaced: () throws -> [JSONDocument.Kind]) throws {
+  /// - Parameter replaced: Reads the kinds of those values, or returns nil if the user may not.
+  init(of text: Bytes, isFile: Bool, replacing replaced: () throws -> [JSONDocument.Kind]?) throws {
     let kind = isFile ? nil : (try? Self.parse(text))?.kind
     // Quotes make a string, whatever it replaces.
     guard kind != .string else {
       self = .document
       return
     }
-    let kinds = try replaced().filter { $0 != .null }
+    guard let kinds = try replaced()?.filter({ $0 != .null }) else {
+      guard (try? Self.json(ofDocument: text)) == nil, !Self.looksLikeDocument(text) else {
+        throw UsageError(
+          "the value may be JSON, and you may not read what it replaces; add --document or --string")
+      }
+      self = .string
+      return
+    }
     if kinds.isEmpty {
       self = !isFile && (kind != nil || Self.looksLikeDocument(text)) ? .document : .string
     } else if !kinds.contains(.string) {

@@ -97,8 +97,9 @@ struct PutCommand: OperatorCommand {
     try conditions.send(request(json), to: node)
   }
 
-  /// Reads the kinds of the values that the write replaces. One that JSON can't hold, or the user can't read, counts as absent.
-  private func replacedKinds() throws -> [JSONDocument.Kind] {
+  /// Reads the kinds of the values that the write replaces. One that JSON can't hold counts as absent.
+  /// Returns nil if the user may not read them.
+  private func replacedKinds() throws -> [JSONDocument.Kind]? {
     guard !ifAbsent else { return [] }
     do throws(NodeError) {
       if let path { return try node.values(at: path, of: key, in: namespace).values.map(\.kind) }
@@ -108,7 +109,7 @@ struct PutCommand: OperatorCommand {
       guard case .refused(let failure) = error,
         ["not_text", "not_a_document", "forbidden"].contains(failure.code)
       else { throw error }
-      return []
+      return failure.code == "forbidden" ? nil : []
     }
   }
 
