@@ -146,7 +146,7 @@ def test_a_user_who_may_not_read_names_the_type_of_json(node, shell):
     shell.run("""raftnode put app '{"size":1}'; echo '{"size":2}' >app.json""")
     put = "RAFTNODE_USER=writer RAFTNODE_PASSWORD=secret raftnode put"
     for words in ("app --file app.json", "password 493817"):
-        assert "add --document or --string" in shell.run(f"{put} {words}", 64)
+        assert "add --document or --string" in shell.run(f"{put} {words}", 75)
     shell.run(f"{put} color blue; {put} app --file app.json --document")
     assert shell.run("raftnode get app --path size").strip() == "2"
 

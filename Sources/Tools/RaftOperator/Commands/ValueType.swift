@@ -9,22 +9,15 @@ enum ValueType {
 
   /// Chooses the type of a text for which no option has named one. It is that of the values that the text replaces.
   ///
-  /// - Parameter replaced: Reads the kinds of those values, or returns nil if the user may not.
-  init(of text: Bytes, isFile: Bool, replacing replaced: () throws -> [JSONDocument.Kind]?) throws {
+  /// - Parameter replaced: Reads the kinds of those values.
+  init(of text: Bytes, isFile: Bool, replacing replaced: () throws -> [JSONDocument.Kind]) throws {
     let kind = isFile ? nil : (try? Self.parse(text))?.kind
     // Quotes make a string, whatever it replaces.
     guard kind != .string else {
       self = .document
       return
     }
-    guard let kinds = try replaced()?.filter({ $0 != .null }) else {
-      guard (try? Self.json(ofDocument: text)) == nil, !Self.looksLikeDocument(text) else {
-        throw UsageError(
-          "the value may be JSON, and you may not read what it replaces; add --document or --string")
-      }
-      self = .string
-      return
-    }
+    let kinds = try replaced().filter { $0 != .null }
     if kinds.isEmpty {
       self = !isFile && (kind != nil || Self.looksLikeDocument(text)) ? .document : .string
     } else if !kinds.contains(.string) {
@@ -34,6 +27,11 @@ enum ValueType {
     } else {
       throw UsageError("the value would replace a string, and may be JSON; add --document or --string")
     }
+  }
+
+  /// Whether a text could be meant as a document, or as a part of one.
+  static func mayBeJSON(_ text: Bytes) -> Bool {
+    (try? json(ofDocument: text)) != nil || looksLikeDocument(text)
   }
 
   private static func looksLikeDocument(_ text: Bytes) -> Bool {

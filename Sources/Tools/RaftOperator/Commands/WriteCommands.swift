@@ -87,7 +87,7 @@ struct PutCommand: OperatorCommand {
     }
     let bytes = try file.map(Self.contents) ?? Bytes((value ?? "").utf8)
     let named: ValueType? = document ? .document : string ? .string : nil
-    let type = try named ?? ValueType(of: bytes, isFile: file != nil, replacing: replacedKinds)
+    let type = try named ?? ValueType(of: bytes, isFile: file != nil) { try kinds(replacedBy: bytes) }
     if type == .document {
       return try conditions.send(request(try ValueType.json(ofDocument: bytes)), to: node)
     }
@@ -97,19 +97,21 @@ struct PutCommand: OperatorCommand {
     try conditions.send(request(json), to: node)
   }
 
-  /// Reads the kinds of the values that the write replaces. One that JSON can't hold counts as absent.
-  /// Returns nil if the user may not read them.
-  private func replacedKinds() throws -> [JSONDocument.Kind]? {
+  /// Reads the kinds of the values that the write replaces. One that JSON can't hold counts as absent. So does one
+  /// that the user can't read, if the text can only be a string.
+  private func kinds(replacedBy text: Bytes) throws -> [JSONDocument.Kind] {
     guard !ifAbsent else { return [] }
     do throws(NodeError) {
       if let path { return try node.values(at: path, of: key, in: namespace).values.map(\.kind) }
       let reply = try node.ask(NodeRequest("get", [("key", key), ("namespace", namespace)]))
       return [reply["data"]?["value"]?.kind ?? .null]
     } catch {
-      guard case .refused(let failure) = error,
+      guard case .refused(var failure) = error,
         ["not_text", "not_a_document", "forbidden"].contains(failure.code)
       else { throw error }
-      return failure.code == "forbidden" ? nil : []
+      guard failure.code == "forbidden", ValueType.mayBeJSON(text) else { return [] }
+      failure.message += "; to write without reading the present type, add --document or --string"
+      throw NodeError.refused(failure)
     }
   }
 
