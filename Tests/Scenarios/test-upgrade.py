@@ -147,9 +147,20 @@ class Trial:
         self.await_new_level()
         node = self.cluster.nodes[0]
         node.stop()
-        node.start(self.old)
-        if (status := node.await_end()) != 76 or f"this version reads level {LEVEL}" not in node.log:
-            raise Violation(f"the old version has ended with status {status} after the level has risen")
+
+        def expect_end(executable: Path, expected: int) -> None:
+            known = len(node.log)
+            node.start(executable)
+            if (status := node.await_end()) != expected or f"this version reads level {LEVEL}" not in node.log[known:]:
+                raise Violation(f"{version_of(executable)} has ended with status {status} after the level has risen")
+
+        # With the store `log`, 0.10 gives the reason, but the status of a damaged snapshot.
+        expect_end(self.old, 76 if "database" in node.arguments else 74)
+        # This version must do better when it is the old one.
+        environment = node.environment
+        node.environment = {**environment, "RAFTNODE_FEATURE_LEVEL": str(LEVEL)}
+        expect_end(self.new, 76)
+        node.environment = environment
         node.start(self.new)
 
     def new_member(self) -> None:

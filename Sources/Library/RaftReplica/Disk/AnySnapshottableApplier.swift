@@ -120,7 +120,7 @@ extension Applier: AnySnapshottableApplier {
     do throws(MalformedBytes) {
       try restore(from: &reader, last: snapshot.last)
     } catch {
-      throw source.failure ?? failure
+      throw source.failure ?? failure ?? levelFailure
         ?? .corrupt("the snapshot that ends at entry \(snapshot.last) cannot be read: \(error)")
     }
   }

@@ -393,6 +393,11 @@ extension Applier {
     state?.setOwn(offset.encoded(), for: Self.offsetKey)
   }
 
+  /// The error for a snapshot that only a later version can read. Such a snapshot isn't damaged, and must not be replaced.
+  var levelFailure: StoreError? {
+    level > levelRead ? .tooNew(AppliedPositionRecord.isTooOld(for: level, levelRead)) : nil
+  }
+
   /// Makes `state` the storage for everything, including any data already in it.
   ///
   /// - Throws: `StoreError` if that data can't be read.
