@@ -54,6 +54,7 @@ class Node:
         environment = {name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ}
         environment |= {"LD_PRELOAD": "../lockstep.so", "LD_BIND_NOW": "1", "LOCKSTEP_SEED": str(seed)}
         environment |= {"SWIFT_DETERMINISTIC_HASHING": "1", "AWS_EC2_METADATA_DISABLED": "true"}
+        environment |= {"XDG_STATE_HOME": os.devnull}
         with (folder / "log").open("wb") as log:
             words = [*VALGRIND.split(), *command, "--ip", f"127.0.0.1:{port}"]
             self.process = subprocess.Popen(words, cwd=folder, env=environment, stdout=log, stderr=log)

@@ -88,6 +88,7 @@ struct Launcher {
         logger.info("\(listener.kind.option) listens at \(listener.address)")
       }
       tellOfStore()
+      rememberDefaultVolume()
       logger.info("the memory limit is \(memory.bytes >> 20) MiB, from \(memory.source.words)")
       if let warning = ThreadCheck(store: settings.store.kind).warning { logger.warning("\(warning)") }
       warnOfFewFiles()
@@ -211,6 +212,16 @@ struct Launcher {
       this node has no key, and its address is public: anyone who can reach it can pose as another node. Create a key with \
       raftnode key new FILE, and start all nodes with --key FILE
       """)
+  }
+
+  /// A failure doesn't stop the node, because many containers have no home directory.
+  private func rememberDefaultVolume() {
+    guard settings.store != .memory else { return }
+    do { try DefaultVolumeRecord(of: plan)?.save() } catch {
+      logger.notice(
+        "without --volume, this node would start empty in another working directory, because it can't record its own: \(error)"
+      )
+    }
   }
 
   private func tellOfMissingJoin() {

@@ -35,6 +35,8 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
   /// Whether the options name the store.
   var isStoreChosen = false
   var volume = VolumeOptions(path: "./data")
+  /// Whether the options name the directory.
+  var isVolumeChosen = false
   var replica = ReplicaOptions()
   var clients = JSONProtocolOptions()
   /// The maximum size of a client's request, in bytes. If nil, it is derived from the largest key and value.
@@ -352,7 +354,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
         "--volume is '\(path)', but raftnode expands no variables, so the node would start empty in a new directory of that "
           + "name. Write the whole path; if that name is meant, create the directory first")
     }
-    (settings.volume.path, givenVolume) = (path, path)
+    (settings.volume.path, givenVolume, settings.isVolumeChosen) = (path, path, options.volume != nil)
   }
 
   /// Returns whether a path has something like `$HOME`, `${HOME}` or `$(HOME)`.

@@ -25,6 +25,8 @@ struct NodeStartupTests {
       (cluster.id, cluster.isBootstrapDue, cluster.isInitialMember) = (ClusterID(7), false, isInitial)
     }
 
+    mutating func have(voters: [String]) { (cluster.members, cluster.voters) = (voters, voters) }
+
     mutating func look(_ answer: NodeStartup.Answer? = nil, after milliseconds: UInt64 = 0) -> [String] {
       now += milliseconds
       return startup.look(at: cluster, after: answer, now: now).compactMap { step in
@@ -115,18 +117,22 @@ struct NodeStartupTests {
     #expect(node.startup.pause == nil)
   }
 
-  @Test("a node that has bootstrapped alone yields to a claim, and remembers that")
-  func claim() {
+  @Test(
+    "a node that has bootstrapped a cluster yields to a claim, and remembers that",
+    arguments: [["a:1"], ["a:1", "b:1", "c:1"]])
+  func claim(initial: [String]) {
     var options = NodeStartup.Options(isDurable: true, peers: [])
     options.address = "a:1"
     var node = Node()
     node.startup = NodeStartup(options, in: .init())
     node.enter(isInitial: true)
-    (node.cluster.isAlone, node.cluster.hasBootstrappedAlone) = (true, true)
-    #expect(node.look() == ["save \(ClusterID(7)) a:1\n"])
+    node.have(voters: initial)
+    node.cluster.bootstrappedMembers = initial.reversed()
+    let record = "\(ClusterID(7)) \(initial.count == 1 ? "a:1" : "a:1,c:1,b:1")"
+    #expect(node.look() == ["save \(record)\n"])
     #expect(node.look() == [])
-    node.cluster.claimant = "b:1"
-    let text = "\(ClusterID(7)) a:1 b:1\n"
+    node.cluster.claimant = "s:1"
+    let text = "\(record) s:1\n"
     #expect(node.look() == ["save \(text)", "yieldToClaim", "raise claimed"])
     #expect(node.look() == [])
 
@@ -136,22 +142,23 @@ struct NodeStartupTests {
     node.startup.configure(&replica)
     #expect(replica.withdrawnCluster == ClusterID(7))
     node.enter(isInitial: false)
-    node.cluster.isAlone = true
+    node.have(voters: initial)
     #expect(node.look() == ["yieldToClaim", "raise claimed"])
   }
 
   @Test(
-    "a cluster that was restored, recovered or moved, or has grown, ignores a claim",
+    "a cluster ignores a claim if it was restored, recovered or moved, has outgrown its initial members, or has a member there",
     arguments: [
-      ("", true), ("\(ClusterID(6)) a:1 b:1", true), ("\(ClusterID(7)) z:1", true),
-      ("\(ClusterID(7)) a:1", false),
+      ("", ["a:1"]), ("\(ClusterID(6)) a:1 s:1", ["a:1"]), ("\(ClusterID(7)) z:1", ["a:1"]),
+      ("\(ClusterID(7)) a:1", ["a:1", "b:1"]), ("\(ClusterID(7)) a:1,b:1,s:1", ["a:1", "b:1", "s:1"]),
     ])
-  func ignoredClaim(record: String, isAlone: Bool) {
+  func ignoredClaim(record: String, voters: [String]) {
     var directory = NodeStartup.Directory()
     directory.firstNode = FirstNodeRecord(text: record)
     var node = Node(in: directory)
     node.enter(isInitial: false)
-    (node.cluster.isAlone, node.cluster.claimant) = (isAlone, "b:1")
+    node.have(voters: voters)
+    node.cluster.claimant = "s:1"
     #expect(node.look() == [])
   }
 

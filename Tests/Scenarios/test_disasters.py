@@ -91,9 +91,11 @@ def test_a_recovery_runs_once_and_a_second_cluster_is_not_ready(raftnode: Path) 
         assert (again.returncode, "has already run" in again.stderr) == (1, True)
 
         assert recover(survivor).returncode == 0
-        cluster.start()
-        await_problem(survivor, "second_cluster")
+        for node in cluster.nodes:
+            node.start()
+        eventually("it says so", lambda: "refuses requests" in problems(survivor).get("second_cluster", ""))
         eventually("only the majority is ready", lambda: [*map(is_ready, cluster.nodes)] == [False, True, True], 20)
+        assert "not_ready" in run(survivor, "put", "color", "red", "--patience", "1").stderr
         lose(*others)
         eventually("the survivor is ready", lambda: is_ready(survivor))
 

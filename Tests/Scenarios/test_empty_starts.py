@@ -1,11 +1,13 @@
 """An empty node never serves beside the data that it should have. See test_disasters.py for that in backups."""
 
+import signal
 import subprocess
 import time
 from pathlib import Path
 
 import pytest
 from harness.cluster import Cluster, Node, eventually
+from test_default_store import SHORT_LOG, fill, get, own_directory, put, refusal
 from test_disasters import await_problem, is_ready, lose, problems, recover, run
 from test_joining import await_refusal
 from test_sites import add_node
@@ -110,6 +112,209 @@ def test_an_in_memory_first_node_stops_serving_too(raftnode: Path) -> None:
         assert not grants_lock(first)
 
 
+def await_yield(nodes: list[Node], claimant: Node) -> None:
+    records = [own_directory(node) / "FIRST" for node in nodes]
+    eventually("all have stored the claim", lambda: all(claimant.address in path.read_text() for path in records))
+
+
+@pytest.mark.parametrize("absence", ["stopped", "suspended"])
+def test_an_empty_cluster_stops_serving_once_the_standby_returns(raftnode: Path, absence: str) -> None:
+    with Cluster(raftnode, store=None) as cluster:
+        members = list(cluster.nodes)
+        standby = add_node(cluster, "--site", "west", "--join", members[0].address)
+        standby.start()
+        assert grants_lock(members[0]) and get(standby, "lock") == "mine"
+        assert standby.process
+        standby.process.send_signal(signal.SIGSTOP) if absence == "suspended" else standby.kill()
+        lose(*members)
+        for node in members:
+            node.start()
+        assert [get(node, "lock") for node in members] == [None] * 3
+
+        standby.process.send_signal(signal.SIGCONT) if absence == "suspended" else standby.start()
+        await_yield(members, standby)
+        assert f"raftnode status --ip {standby.address}" in await_problem(members[0], "claimed")
+        assert not any(grants_lock(node) or is_ready(node) for node in members)
+        assert run(members[0], "snapshot", "save", "--stale", cluster.folder / "rescued").returncode == 0
+
+        # They remember that.
+        cluster.kill()
+        for node in members:
+            node.start()
+        await_problem(members[0], "claimed")
+        eventually("all answer", lambda: all(node.status() for node in members))
+        assert not any(map(grants_lock, members))
+
+        lose(*members)
+        standby.start()
+        eventually("it takes over", lambda: run(standby, "site", "failover", "west", "--yes").returncode == 0)
+        assert get(standby, "lock") == "mine"
+
+
+def test_a_new_node_does_not_serve_with_the_votes_of_claimed_ones(raftnode: Path) -> None:
+    with Cluster(raftnode, 2, store=None, arguments=["--request-timeout", "1"]) as cluster:
+        members = list(cluster.nodes)
+        standby = add_node(cluster, "--site", "west", "--join", members[0].address)
+        standby.start()
+        standby.await_ready()
+        standby.kill()
+        lose(*members)
+        newcomer = add_node(cluster, *members[0].arguments)
+        for node in members:
+            node.start()
+        members[0].await_ready()
+        newcomer.start()
+        assert get(newcomer, "lock") is None
+
+        standby.start()
+        await_yield(members, standby)
+        eventually("it has no leader", lambda: not is_ready(newcomer))
+        assert run(newcomer, "put", "color", "red", "--patience", "2").returncode != 0
+
+
+def test_a_directory_of_an_earlier_cluster_stops_no_other_member(raftnode: Path) -> None:
+    with Cluster(raftnode, store=None) as cluster:
+        stale, *others = cluster.nodes
+        cluster.kill()
+        stale.volume.rename(cluster.folder / "earlier")
+        lose(*others)
+        cluster.start()
+        lose(stale)
+        (cluster.folder / "earlier").rename(stale.volume)
+        stale.start()
+        await_claims(others[0], [stale])
+        others[0].await_ready()
+        assert grants_lock(others[0])
+
+
+def start_alone(nodes: list[Node]) -> None:
+    """Lets each node have a cluster of its own, whose key `home` is its address, and stops them."""
+    for node in nodes:
+        arguments, node.arguments = node.arguments, ["--bootstrap-wait", "0"]
+        node.start()
+        node.await_ready()
+        put(node, "home", node.address)
+        assert node.stop() == 0
+        node.arguments = arguments
+
+
+def test_nodes_that_were_tried_alone_refuse_requests_until_one_cluster_is_left(raftnode: Path) -> None:
+    with Cluster(raftnode, store=None, starts=False) as cluster:
+        kept, *others = cluster.nodes
+        start_alone(cluster.nodes)
+        # Nothing speaks against a node whose peers are down.
+        kept.start()
+        kept.await_ready()
+        assert grants_lock(kept)
+        for node in others:
+            node.start()
+            # Its first answer is a refusal.
+            assert eventually("it answers", lambda node=node: [grants_lock(node)]) == [False]
+        eventually("all say so", lambda: all("refuses requests" in str(node.status()) for node in cluster.nodes))
+        eventually("status blames nothing else", lambda: list(problems(kept)) == ["second_cluster"])
+        assert "correct --peers" in await_problem(kept, "second_cluster")
+        with kept.json() as client:
+            assert client.ask({"type": "get", "key": "home"})["error"]["code"] == "not_ready"
+        assert run(others[0], "snapshot", "save", "--stale", cluster.folder / "rescued").returncode == 0
+
+        # Without the peers, it is a cluster of its own again.
+        assert others[0].stop() == 0
+        arguments, others[0].arguments = others[0].arguments, []
+        others[0].start()
+        others[0].arguments = arguments
+        assert get(others[0], "home") == others[0].address
+
+        lose(*others)
+        for node in others:
+            node.start()
+        eventually("all vote", cluster.is_settled)
+        assert [get(node, "home") for node in cluster.nodes] == [kept.address] * 3
+        assert not grants_lock(others[0])
+
+
+def test_nodes_that_were_each_restored_refuse_requests(raftnode: Path) -> None:
+    with Cluster(raftnode, store=None, starts=False) as cluster:
+        first, saved = cluster.nodes[0], cluster.folder / "saved"
+        with Cluster(raftnode, 1) as source:
+            assert run(source.nodes[0], "snapshot", "save", saved).returncode == 0
+        for node in cluster.nodes:
+            restore = ["snapshot", "restore", saved, "--volume", node.volume, "--ip", node.address]
+            assert run(node, *restore).returncode == 0
+            node.start()
+        eventually("all say so", lambda: all("refuses requests" in str(node.status()) for node in cluster.nodes))
+        assert not any(map(grants_lock, cluster.nodes))
+        lose(*cluster.nodes[1:])
+        first.await_ready()
+
+
+def test_a_cluster_of_one_grows_with_empty_peers(raftnode: Path) -> None:
+    with Cluster(raftnode, store=None, starts=False) as cluster:
+        first = cluster.nodes[0]
+        start_alone([first])
+        cluster.start()
+        eventually("all vote", cluster.is_settled)
+        assert [get(node, "home") for node in cluster.nodes] == [first.address] * 3
+
+
+def test_the_learner_of_a_start_without_the_volume_goes_by_itself(raftnode: Path) -> None:
+    with Cluster(raftnode, store=None, arguments=[*SHORT_LOG, "--snapshot-bandwidth", "64kb"]) as cluster:
+        leader = cluster.await_leader()
+        node = next(node for node in cluster.nodes if node is not leader)
+        # The empty node then needs a snapshot, which takes a minute.
+        fill(leader, 12, keys=32)
+        eventually("all keep up", cluster.is_settled)
+        assert node.stop() == 0
+        node.start(extra=["--volume", "unmounted"])
+        eventually("it is a learner", lambda: len(leader.status()["members"]) == 4)
+        node.kill()
+        node.start()
+        eventually("the learner is gone", lambda: len(leader.status()["members"]) == 3, 30)
+        eventually("all vote", cluster.is_settled)
+        assert run(leader, "verify").returncode == 0
+
+
+@pytest.mark.parametrize("store", [None, "database"])
+def test_a_node_does_not_start_empty_in_another_working_directory(raftnode: Path, store: str | None) -> None:
+    with Cluster(raftnode, 1, store=store, starts=False) as cluster:
+        (node,) = cluster.nodes
+        node.environment = {"HOME": str(cluster.folder), "XDG_STATE_HOME": ""}
+        cluster.start()
+        put(node, "color", "blue")
+        assert node.stop() == 0
+        volume = (node.volume if store else own_directory(node)).resolve()
+
+        home, node.folder = node.folder, cluster.folder / "elsewhere"
+        node.folder.mkdir()
+        assert f"To use that data, add --volume {volume}." in refusal(node)
+        assert f"--volume {volume}" in refusal(node, "--check-config")
+        if not store:
+            assert f"--volume {volume}" in refusal(node, "--store", "memory")
+        assert [path.name for path in node.folder.iterdir()] == ["log"]
+        assert [path.read_text() for path in cluster.folder.glob(".local/state/raftnode/*")] == [f"{volume}\n"]
+        for chosen, color in (str(volume), "blue"), ("other", None):
+            node.start(extra=["--volume", chosen])
+            assert get(node, "color") == color
+            assert node.stop() == 0
+        assert f"--volume {volume}" in refusal(node)
+
+        # Once the data has moved along, the node remembers that place.
+        (home / "data").rename(node.folder / "data")
+        node.start()
+        assert get(node, "color") == "blue"
+        assert node.stop() == 0
+        moved, node.folder = node.folder, home
+        assert f"--volume {moved.resolve()}/data" in refusal(node)
+        (moved / "data").rename(moved / "aside")
+        node.start()
+        assert get(node, "color") is None
+
+
+def test_a_node_serves_without_a_state_directory(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, environment={"XDG_STATE_HOME": "/dev/null"}) as cluster:
+        eventually("it says so", lambda: "can't record its own" in cluster.nodes[0].log)
+        assert grants_lock(cluster.nodes[0])
+
+
 def test_a_member_that_missed_a_removal_claims_nobody(raftnode: Path) -> None:
     with Cluster(raftnode, 4) as cluster:
         asked, _, away, freed = cluster.nodes
@@ -145,7 +350,7 @@ def test_a_peer_that_is_no_member_stops_nobody(raftnode: Path) -> None:
         assert stranger.stop() == 0
         stranger.start(extra=["--peers", node.address])
         await_claims(node, [stranger])
-        assert grants_lock(node)
+        assert grants_lock(node) and not grants_lock(stranger)
 
 
 @pytest.mark.parametrize(("store", "volume"), [(None, []), (None, ["--volume", "data"]), ("memory", [])])

@@ -121,6 +121,12 @@ def test_empty_nodes_at_freed_addresses_start_a_cluster_of_their_own(
             assert node.status()["cluster"] != old.status()["cluster"]
         with freed[0].redis() as client:
             client.insist("FLUSHALL")
+        if is_restarted:
+            # An only member serves nobody while its options lead to another cluster.
+            eventually("it says so", lambda: "refuses requests" in str(old.status()))
+            assert old.stop() == 0
+            old.start()
+            old.await_ready()
         assert insist(old, "get", "color") == '"blue"\n'
         assert len(old.status()["members"]) == 1
 

@@ -43,7 +43,7 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The client session doesn't exist or has expired. It is unknown whether the command ran earlier.
     case sessionExpired = "session_expired"
     /// This node can't serve now, but another one may. It isn't in a cluster yet, is still catching up, waits before a command
-    /// that has crashed it, or has a state that differs from the others'.
+    /// that has crashed it, has met another cluster, or has a state that differs from the others'.
     case notReady = "not_ready"
     /// The data has reached its limit, and the request may make it grow.
     case dataFull = "data_full"
@@ -91,7 +91,7 @@ extension ReplicaError.Reason {
     case .stopping: "the node is stopping"
     case .sessionExpired: "the client session is unknown or has expired"
     case .notReady:
-      "the node is in no cluster yet, is still catching up, waits before a command that has crashed it, or has data that differs from the others' and needs repair; use another node"
+      "the node is in no cluster yet, is still catching up, waits before a command that has crashed it, has met another cluster, or has data that differs from the others' and needs repair; use another node, and see raftnode status"
     case .dataFull:
       "the data has reached its limit, which is the lower of maxmemory and its share of the memory or the disks, or --data-bytes-max. "
         + "The unused maxmemory of other namespaces counts as data; delete something, or see raftnode status"

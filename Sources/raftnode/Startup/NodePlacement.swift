@@ -13,24 +13,26 @@ struct NodePlacement {
 
   init(_ options: NodeCommandOptions) throws(UsageError) {
     var plan = try NodeLaunchConfiguration(options)
-    if let subdirectory = try Self.subdirectory(for: plan, isVolumeChosen: options.volume != nil) {
-      plan.useVolume(subdirectory)
-    }
+    if let subdirectory = try Self.subdirectory(for: plan) { plan.useVolume(subdirectory) }
     let volume = VolumeSurvey(at: plan.settings.volume.path)
     if let refusal = Self.refusal(of: volume, plan.settings) { throw UsageError(refusal) }
+    if volume?.isEmpty != false, let former = DefaultVolumeRecord(of: plan)?.directoryWithData {
+      throw UsageError(
+        "this node has its data in \(former), and would start empty in this working directory. To use that data, add "
+          + "\(TextFormatting.command("--volume", former)). To start empty, add "
+          + TextFormatting.command("--volume", plan.settings.volume.path))
+    }
     self.plan = plan
   }
 
   /// Returns the node's directory within the given one; nil if that is its directory itself.
-  private static func subdirectory(for plan: NodeLaunchConfiguration, isVolumeChosen: Bool) throws(UsageError)
-    -> String?
-  {
+  private static func subdirectory(for plan: NodeLaunchConfiguration) throws(UsageError) -> String? {
     guard VolumeSurvey(at: plan.givenVolume) == nil else { return nil }
     let (address, own) = (plan.address.description, "\(plan.givenVolume)/\(plan.addressAsFileName)")
     // This comes first, so that adding `--volume data` to the options changes nothing.
     // A database takes over even an empty one, because it would refuse the directory around it.
     if let volume = VolumeSurvey(at: own), !volume.isEmpty || plan.settings.store == .database { return own }
-    guard !isVolumeChosen else { return nil }
+    guard !plan.settings.isVolumeChosen else { return nil }
     // A directory that names this address as another member's belongs to a neighbor. Any other may be this node's, if it has moved.
     var candidates: [(path: String, address: String?)] = []
     for other in VolumeSurvey.all(in: plan.givenVolume) where !other.isEmpty {
@@ -67,7 +69,7 @@ struct NodePlacement {
 }
 
 extension NodeLaunchConfiguration {
-  fileprivate var addressAsFileName: String {
+  var addressAsFileName: String {
     String(address.description.map { $0 == "/" || $0 == ":" ? "_" : $0 })
   }
 

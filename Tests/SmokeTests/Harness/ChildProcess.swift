@@ -53,7 +53,9 @@ final class ChildProcess: Sendable {
     posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | closing))
     var argv = ([executable] + arguments).map { strdup($0) } + [nil]
     defer { for argument in argv { free(argument) } }
-    let variables = ProcessInfo.processInfo.environment.merging(environment) { $1 }
+    var variables = ProcessInfo.processInfo.environment.merging(environment) { $1 }
+    // A node without `--volume` would record its directory in the user's home.
+    variables["XDG_STATE_HOME"] = "/dev/null"
     var envp = variables.map { strdup("\($0)=\($1)") } + [nil]
     defer { for variable in envp { free(variable) } }
     var processID: pid_t = 0

@@ -10,7 +10,7 @@ extension ClusterMembership {
   package mutating func start() {
     let wait = options.automation.bootstrapMilliseconds
     if founding != nil, wait > 0 { bootstrapAt = now + wait }
-    around.lostAt = now
+    around.leaderReachedAt = now
     refreshPeers()
     proceedWithBootstrap()
   }
@@ -95,7 +95,7 @@ extension ClusterMembership {
   private mutating func begin(_ founded: BootstrapPeerMessage) {
     guard founding != nil, beginning == nil else { return }
     self.founded = founded
-    hasBootstrappedAlone = founded.configuration.members.count == 1
+    bootstrappedMembers = founded.configuration.members.map(\.address)
     var state = RecoveredState<Bytes>.founding(founded.configuration)
     if let term = founded.term { state.hardState = HardState(term: term, votedFor: nil) }
     enter(founded.cluster, founded.configuration, state, isJoining: false)

@@ -174,10 +174,7 @@ extension ClusterMembership {
   }
 
   /// Whether this node is the only member, and has started with another site than that of its entry.
-  var hasUnrecordedSite: Bool {
-    guard let configuration = standing?.configuration else { return false }
-    return configuration.members.map(\.id) == [identity.node] && configuration.activeSite != options.site
-  }
+  var hasUnrecordedSite: Bool { isOnlyMember && standing?.configuration.activeSite != options.site }
 
   /// Whether this node is connected to a member at an address that can be recorded instead of the known one.
   var hasRecordableMove: Bool {
@@ -190,7 +187,7 @@ extension ClusterMembership {
   }
 
   /// Returns a member's address, if this node has proof of it.
-  private func provenAddress(of member: Member) -> String? {
+  func provenAddress(of member: Member) -> String? {
     if member.id == identity.node { return address }
     if around.isProven(member) { return member.address }
     return around.linked.first { $0.node == member.id }?.address
@@ -201,7 +198,7 @@ extension ClusterMembership {
     guard let standing else { return }
     let isLost = standing.leader == nil
     if isLost != around.isLost {
-      (around.isLost, around.lostAt) = (isLost, now)
+      around.isLost = isLost
       refreshPeers()
     }
     if around.isMoving || !around.moved.isEmpty { updateMoved() }

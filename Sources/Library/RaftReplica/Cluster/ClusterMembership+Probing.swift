@@ -30,9 +30,7 @@ extension ClusterMembership {
   /// Lets the peers of an only member join without a permission. They are the other initial members of a restored or recovered
   /// cluster. After a split, they may be nodes of the other side.
   mutating func expectPeers() {
-    guard let configuration = standing?.configuration, configuration.members.map(\.id) == [identity.node],
-      configuration.sites.split == nil
-    else { return }
+    guard isOnlyMember, standing?.configuration.sites.split == nil else { return }
     around.expected = around.given
   }
 
@@ -72,10 +70,27 @@ extension ClusterMembership {
   var claimedAddresses: [String] {
     guard let standing, !isJoining, !isGone,
       standing.isLeader
-        || (around.isLost && now >= around.lostAt + 2 * AutomaticMembershipPolicy.redialMilliseconds)
+        || (!reachesLeader
+          && now >= around.leaderReachedAt + 2 * AutomaticMembershipPolicy.redialMilliseconds)
     else { return [] }
     return standing.configuration.members.map(\.address)
   }
+
+  /// Whether this node leads, or has a link to its leader. Knowing a leader isn't enough: a learner never campaigns, so it follows
+  /// one that is long gone.
+  var reachesLeader: Bool {
+    guard let leader = standing?.leader else { return false }
+    return leader == identity.node || around.linked.contains { $0.node == leader }
+  }
+
+  /// The probed addresses at which a node of another cluster was the last to answer.
+  var probedElsewhere: [String] { around.probed.filter(around.elsewhere.contains) }
+
+  /// Whether the first attempt to dial a probed peer has yet to end.
+  var awaitsProbe: Bool { around.undialed.contains(where: around.probed.contains) }
+
+  /// Handles the end of an attempt to dial, whatever its result is.
+  mutating func didDial(_ address: String) { around.undialed.removeAll { $0 == address } }
 
   mutating func stopProbing(_ address: String) {
     guard around.probed.contains(address) else { return }

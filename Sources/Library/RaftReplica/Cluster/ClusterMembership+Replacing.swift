@@ -69,6 +69,23 @@ extension ClusterMembership {
       + former.map(\.id).filter { id in id != identity.node && !around.linked.contains { $0.node == id } }
   }
 
+  /// A learner that this leader may remove, because another member answers at its address, and it answers nowhere.
+  ///
+  /// Two members share an address only during a replacement. If the former one returns with its data instead, nothing else
+  /// would end that, and checks and upgrades would wait for the learner forever.
+  var displacedLearner: Member? {
+    guard let standing, standing.isLeader, departure == nil, standing.isCommitted,
+      case let configuration = standing.configuration, !configuration.isJoint,
+      configuration.sites.split?.isOpen != true
+    else { return nil }
+    return configuration.learners.lazy.compactMap { configuration.member($0) }.first { learner in
+      configuration.members.contains {
+        $0.id != learner.id && $0.address == learner.address && provenAddress(of: $0) == learner.address
+      } && !(around.linked + around.callers).contains { $0.node == learner.id }
+        && !around.rivals.contains(learner.id)
+    }
+  }
+
   private func reasonToWait(for place: String, insteadOf old: NodeID) -> String {
     let linked = around.linked.first { $0.address == place }
     if linked?.node == old || (place == address && old == identity.node) {

@@ -117,8 +117,8 @@ package struct ClusterMembership: Sendable {
   /// The addresses in the last report about missing initial members.
   var lastWaiting: [String]?
 
-  /// Whether this node has bootstrapped its cluster since its start, as the only member.
-  var hasBootstrappedAlone = false
+  /// The addresses of all initial members, if this node has bootstrapped its cluster with them since its start.
+  var bootstrappedMembers: [String] = []
 
   /// The current time in milliseconds.
   private(set) var now: UInt64 = 0
@@ -163,7 +163,7 @@ package struct ClusterMembership: Sendable {
     identity.fork = isMember ? known.fork : nil
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
-    around.probed = around.given
+    (around.probed, around.undialed) = (around.given, around.given)
     around.joinAddresses = options.joinEndpoints.filter { $0 != known.address }
     formerVoters = around.given + [known.address]
     around.isJoining = isMember && known.isJoining
@@ -195,6 +195,7 @@ package struct ClusterMembership: Sendable {
   }
   /// Whether the node isn't in a cluster, is asking for its vote, or is getting its first data as a standby.
   package var isJoining: Bool { founding != nil || around.isJoining }
+  var isOnlyMember: Bool { standing?.configuration.members.map(\.id) == [identity.node] }
   /// Whether the node was a member and no longer is.
   package var isGone: Bool { around.isGone }
 
@@ -208,6 +209,7 @@ package struct ClusterMembership: Sendable {
   package mutating func advance(to now: UInt64, _ standing: MembershipInputs?, peers: [PeerStatus] = []) {
     self.now = now
     self.peers = peers
+    if reachesLeader { around.leaderReachedAt = now }
     if standing != self.standing {
       self.standing = standing
       notice()
@@ -223,6 +225,7 @@ package struct ClusterMembership: Sendable {
     if isMoveDue, nextMove <= now {
       nextMove = now + KnownPeers.askMilliseconds
       updateMoved()
+      if let learner = displacedLearner { propose([.remove(learner.id)], for: .news([])) }
     }
     if isWatching, nextAbsence <= now {
       nextAbsence = now + 1_000
@@ -238,7 +241,7 @@ package struct ClusterMembership: Sendable {
   private var isMoveDue: Bool {
     standing?.isLeader == true
       && (around.isMoving || around.moved.contains { $0.until > now } || hasRecordableMove
-        || hasUnrecordedSite)
+        || hasUnrecordedSite || displacedLearner != nil)
   }
   private var isWatching: Bool {
     (options.removeAbsentMilliseconds != nil || options.automation.isElastic) && standing != nil

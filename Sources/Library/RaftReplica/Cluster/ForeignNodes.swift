@@ -30,9 +30,9 @@ struct ForeignNodes: Sendable {
     return !isKnown
   }
 
-  /// Counts the nodes of other clusters at some addresses, or at any for nil.
-  func foreignCount(among addresses: [String]?, now: UInt64) -> Int {
-    foreign.count { now < $0.until && addresses?.contains($0.address) != false }
+  /// Returns where nodes of other clusters are among some addresses, or among all for nil.
+  func foreignAddresses(among addresses: [String]?, now: UInt64) -> [String] {
+    foreign.filter { now < $0.until && addresses?.contains($0.address) != false }.map(\.address)
   }
 
   /// Records that a handshake with the node at an address has succeeded.
@@ -63,14 +63,17 @@ struct ForeignNodes: Sendable {
       at: caller.address == member.address ? other.address : caller.address, of: member.address, now: now)
   }
 
-  func problems(of status: NodeStatus, now: UInt64) -> [Problem] {
+  /// - Parameter rivals: The peers because of which this node serves nobody.
+  func problems(of status: NodeStatus, yieldingTo rivals: [String], now: UInt64) -> [Problem] {
     let problems = copies.filter { now < $0.until }.map { Problem.duplicate(at: $0.address, of: $0.original) }
-    let others = foreign.filter { now < $0.until }.map(\.address).sorted()
+    let others = Set(foreignAddresses(among: nil, now: now) + rivals).sorted()
     guard !others.isEmpty, status.clusterID != nil else { return problems }
     // Without a leader, no member can be replaced.
     let members = status.members.filter { $0.store == .durable && status.leaderAddress != nil }.map(\.address)
     return problems + [
-      .secondCluster(at: others, besides: status.address, members: others.filter(members.contains))
+      .secondCluster(
+        at: others, besides: status.address, members: others.filter(members.contains),
+        isServing: rivals.isEmpty)
     ]
   }
 }

@@ -38,6 +38,8 @@ struct KnownPeers: Sendable {
   var joinAddresses: [String] = []
   /// The addresses at which a second cluster may run; see ClusterMembership+Probing.swift.
   var probed: [String] = []
+  /// The peers of the options for which no attempt to dial has ended yet.
+  var undialed: [String] = []
   /// The last time at which this node, as leader, missed the majority of each standby, in milliseconds.
   var absentSites: [(name: String, at: UInt64)] = []
   /// The members with another history. Only an operator may remove them.
@@ -46,8 +48,8 @@ struct KnownPeers: Sendable {
   var isMoving = false
   /// Whether there was no known leader at the last check.
   var isLost = true
-  /// The time since which that is so, in milliseconds.
-  var lostAt: UInt64 = 0
+  /// The last time at which this node led, or had a link to its leader, in milliseconds.
+  var leaderReachedAt: UInt64 = 0
   /// Whether this node has stopped serving, because another cluster has a member at its address.
   var isClaimed = false
   /// Whether this node is asking for its vote.

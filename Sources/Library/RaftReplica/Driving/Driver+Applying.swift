@@ -95,7 +95,7 @@ extension DriverCore {
     let isLagging =
       node.unappliedBytes > UInt64(options.raft.unappliedBytesMax)
       && lags(by: StateMachineActivity.leaderLagMilliseconds.decline)
-    node.isReluctant = isWithdrawn || isLagging
+    node.isReluctant = prefersOtherLeader || isLagging
     guard isLagging, node.isLeader, lags(by: StateMachineActivity.leaderLagMilliseconds.transfer),
       let target = checks.fastestVoter(past: machine.goal.index, in: situation)
     else { return }

@@ -40,6 +40,14 @@ extension Driver {
     core.carryOut([.updateWithdrawal])
   }
 
+  var isApart: Bool { mutating get { core.isApart } }
+
+  /// Stops or resumes serving as the only member, whose peers may be in another cluster.
+  mutating func setApart(_ isApart: Bool) {
+    core.isApart = isApart
+    core.carryOut([.updateWithdrawal])
+  }
+
   /// Campaigns to lead a fork's child. Its terms follow the calendar, like those after a recovery, because they are fencing tokens.
   mutating func takeOver(_ fork: Fork, after term: Term) {
     var fork = fork

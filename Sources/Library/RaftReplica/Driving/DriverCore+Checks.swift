@@ -21,14 +21,19 @@ extension DriverCore {
       case .sendNote: sendNote()
       case .notify(let kind, let text): effects.notify(kind, text)
       case .updateWithdrawal:
-        isWithdrawn = checks.isOutvoted || repair.isRunning || history.isStopped || isFenced || isClaimed
-        node.isReluctant = isWithdrawn
+        isWithdrawn =
+          checks.isOutvoted || repair.isRunning || history.isStopped || isFenced || isClaimed || isApart
+        node.isReluctant = prefersOtherLeader
         // The outcomes of pending writes would come from the state in doubt.
         if isWithdrawn { endClientRequests(with: .notReady) }
         sendNote()
       }
     }
   }
+
+  /// Whether the node lets the others campaign first, because it doesn't serve. One that is apart has no others, and must lead to
+  /// admit them.
+  var prefersOtherLeader: Bool { isWithdrawn && !isApart }
 
   private mutating func sendNote() {
     let note = checks.takeNote(in: situation)

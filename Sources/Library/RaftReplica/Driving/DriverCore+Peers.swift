@@ -171,7 +171,8 @@ extension DriverCore {
     status.store = member.store
     status.isLogStore = member.store == .durable && (peerStores.isLogStore(member.id) ?? options.isLogStore)
     if member.priority > 0 { status.priority = member.priority }
-    if checks.isOn { status.isWithdrawn = checks.note(of: member.id, in: situation)?.isWithdrawn }
+    // That would blame the data of a node that is only apart from its peers.
+    if checks.isOn, !isApart { status.isWithdrawn = checks.note(of: member.id, in: situation)?.isWithdrawn }
     if member.id == id
       ? history.isStopped || isFenced || isClaimed : history.rival(member.id)?.isStopped == true
     {

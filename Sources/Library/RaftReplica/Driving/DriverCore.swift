@@ -87,6 +87,8 @@ struct DriverCore: Sendable {
   var isFenced = false
   /// Whether another cluster has a member at this node's address, and the node has yielded to it.
   var isClaimed = false
+  /// Whether the node is its cluster's only member, and its peers are, or may be, in another one.
+  var isApart = false
   /// The earliest time at which a withdrawn leader tries again to transfer leadership.
   var nextHandover = Ticks.zero
   /// The space on the node's disk; nil if it is unknown.
@@ -179,6 +181,8 @@ struct DriverCore: Sendable {
     }
     do throws(MalformedBytes) {
       switch frame.header.kind {
+      // A claimed node neither votes nor acknowledges. Otherwise, a member that isn't claimed would serve with its help.
+      case .message where isClaimed: break
       case .message:
         let received = try MessageCodec.decode(frame)
         guard

@@ -58,6 +58,7 @@ final class ClusterShell {
     context.clusterDidChange(identity: cluster.identity, linkedPeers: cluster.around.linked)
     host.trust.follow(standing?.configuration, around: cluster.around)
     context.transport.memberAddresses = cluster.claimedAddresses
+    host.duplicates.withdrawIfApart(in: cluster)
     for action in cluster.takeActions() where !host.isStopped { carryOut(action, for: host) }
     host.forks.note(committed: standing?.committed?.configuration)
     if let deadline = cluster.nextDeadline { alarm.fire(by: deadline, on: context.loop) }

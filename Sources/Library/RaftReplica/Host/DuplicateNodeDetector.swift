@@ -5,6 +5,8 @@ import RaftTransport
 /// Dials the peers, and watches the handshakes for a second cluster, or for a second process under one ID.
 final class DuplicateNodeDetector {
   private var foreignNodes: ForeignNodes
+  /// The peers because of which this node, the only member of its cluster, serves nobody.
+  private var rivalPeers: [String] = []
   private let context: HostComponentContext
   /// Gets the address of each node that dials this one as a member of another cluster.
   var whenClaimed: (String) -> Void = { _ in }
@@ -28,6 +30,8 @@ final class DuplicateNodeDetector {
 
   /// Handles the end of an attempt to dial, whatever its result is.
   func didDial(_ other: String) {
+    guard !context.isStopped else { return }
+    context.withCluster { $0.didDial(other) }
     guard foreignNodes.mayBeCopy, !context.isStopped, other == recordedAddress else { return }
     foreignNodes.mayBeCopy = false
     context.withCluster { $0.refreshPeers() }
@@ -42,13 +46,34 @@ final class DuplicateNodeDetector {
   /// A minority doesn't count: it has no leader, so the load balancer would be left without any node. A node that was
   /// started without peers knows no voters, and yields to any two nodes that expect a member at its address.
   func isOutnumbered(by voters: [String]) -> Bool {
-    foreignNodes.foreignCount(among: voters.count > 1 ? voters : nil, now: context.loop.milliseconds)
-      > max(voters.count / 2, 1)
+    foreign(among: voters.count > 1 ? voters : nil).count > max(voters.count / 2, 1)
       && context.running?.driver.configuration.members.count == 1
   }
 
+  private func foreign(among addresses: [String]?) -> [String] {
+    foreignNodes.foreignAddresses(among: addresses, now: context.loop.milliseconds)
+  }
+
+  /// Lets the only member of a cluster serve nobody while its peers are in another one, which grants the same locks.
+  ///
+  /// One such peer is enough, also after it has fallen silent, and the node serves only once it has dialed them all. A restored or
+  /// recovered cluster is the operator's choice, so it only yields while most of the voters that it knows of are in another one.
+  func withdrawIfApart(in cluster: ClusterMembership) {
+    guard let running = context.running, let id = cluster.identity.cluster else { return }
+    var isInDoubt = false
+    if !cluster.isOnlyMember {
+      rivalPeers = []
+    } else if id.isSuccessor(in: running.driver.node.term) {
+      rivalPeers = isOutnumbered(by: cluster.formerVoters) ? foreign(among: cluster.formerVoters) : []
+    } else {
+      (rivalPeers, isInDoubt) = (cluster.probedElsewhere, cluster.awaitsProbe)
+    }
+    let isApart = isInDoubt || !rivalPeers.isEmpty
+    if isApart != running.driver.isApart { _ = context.withDriver { $0.setApart(isApart) } }
+  }
+
   func problems(of status: NodeStatus) -> [Problem] {
-    foreignNodes.problems(of: status, now: context.loop.milliseconds)
+    foreignNodes.problems(of: status, yieldingTo: rivalPeers, now: context.loop.milliseconds)
   }
 
   func refused(byAddress address: String, _ refusal: Refusal) {

@@ -76,6 +76,9 @@ final class ReadinessTracker {
     if lifecycle.isJoining { return "the node is joining its cluster" }
     if isFenced { return "the node is fenced, because another site has taken over" }
     if running.driver.isClaimed { return "the node's address is that of a member of another cluster" }
+    if running.driver.isApart {
+      return "the node is alone in its cluster, and its peers may be in another one; see raftnode status"
+    }
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if running.driver.isWaitingForDecision { return "the node waits before a command that has crashed nodes" }
     if lifecycle.isReplaying { return "the node is replaying its log after a restart" }

@@ -78,7 +78,8 @@ extension Replica {
     onLoop { host.duplicates.whenClaimed = handler }
   }
 
-  package var hasBootstrappedAlone: Bool { onLoop { host.cluster.hasBootstrappedAlone } }
+  /// The addresses of all initial members, if this replica has bootstrapped its cluster with them since its start.
+  package var bootstrappedMembers: [String] { onLoop { host.cluster.bootstrappedMembers } }
 
   /// Makes this replica serve nobody until it stops. It keeps its data.
   package func yieldToClaim() { onLoop { _ = host.withDriver { $0.yieldToClaim() } } }

@@ -51,12 +51,18 @@ extension Problem {
     + "all nodes of the others, and move their directories aside. Then start them again with a node of the kept cluster in "
     + "--peers. Admit each with raftnode member add. If the clusters are meant to be separate, correct --peers instead."
 
-  /// - Parameter members: Those of the addresses at which this cluster has a durable member.
-  static func secondCluster(at others: [String], besides address: String, members: [String]) -> Problem {
+  /// - Parameters:
+  ///   - members: Those of the addresses at which this cluster has a durable member.
+  ///   - isServing: Whether the node at `address` goes on serving.
+  static func secondCluster(at others: [String], besides address: String, members: [String], isServing: Bool)
+    -> Problem
+  {
     Problem(
       .secondCluster, at: nil,
       "\(TextFormatting.list(others)) \(others.count == 1 ? "is" : "are") not in the cluster of \(address), although one side has the "
-        + "other as a peer: each cluster has its own data and locks, as after nodes were first started alone, or recovered.",
+        + "other as a peer: each cluster has its own data and locks, as after nodes were first started alone, or recovered."
+        + (isServing
+          ? "" : " As the only member of its cluster, \(address) refuses requests until that is resolved."),
       advice: wayToOneCluster + (members.isEmpty ? "" : " To keep the cluster of \(address), finally run:"),
       commands: members.map {
         TextFormatting.command("raftnode", "member", "replace", $0, $0, "--ip", address)

@@ -110,7 +110,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
   /// The error of a node that is outvoted, being repaired, fenced, or claimed.
   package static let withdrawn = RequestRefusal(
     .notReady,
-    "this node's data differs from the others', or is being repaired, or the node is fenced, or claimed by another cluster; "
+    "this node's data differs from the others', or is being repaired, or the node is fenced, or has met another cluster; "
       + "use another node, and see raftnode status"
   )
   package static let noSchedule = RequestRefusal(

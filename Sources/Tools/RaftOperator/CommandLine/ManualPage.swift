@@ -175,6 +175,10 @@ struct ManualPage {
     section("FILES")
     item("data", "The directory of the nodes without --volume, below the one where they were started.")
     item(
+      "~/.local/state/raftnode/volume-of-ADDRESS",
+      "Where such a node has its data, so that it doesn't start empty in another working directory. XDG_STATE_HOME replaces ~/.local/state."
+    )
+    item(
       "members-of-ADDRESS",
       "In the directory of a node that keeps its data in memory: the addresses of the other members, so that the node finds them again after a restart. Remove this file if the cluster no longer exists."
     )

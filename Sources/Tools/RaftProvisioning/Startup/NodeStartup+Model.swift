@@ -67,10 +67,10 @@ extension NodeStartup {
     package var isSuccessor: Bool?
     /// The addresses of the voters.
     package var voters: [String] = []
-    /// Whether the node has bootstrapped the cluster in this run, without peers.
-    package var hasBootstrappedAlone = false
-    /// Whether the node is the only member.
-    package var isAlone = false
+    /// The addresses of all members.
+    package var members: [String] = []
+    /// The addresses of all initial members, if the node has bootstrapped the cluster with them in this run.
+    package var bootstrappedMembers: [String] = []
     /// The address of a node that has dialed this one as a member of another cluster.
     package var claimant: String?
 

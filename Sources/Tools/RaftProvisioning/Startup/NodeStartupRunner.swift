@@ -59,10 +59,10 @@ package final class NodeStartupRunner: @unchecked Sendable {
   private static func state(of replica: KeyValueReplica) -> NodeStartup.ClusterState {
     let status = replica.currentStatus
     var state = NodeStartup.ClusterState()
-    (state.id, state.hasBootstrappedAlone) = (status.clusterID, replica.hasBootstrappedAlone)
+    (state.id, state.bootstrappedMembers) = (status.clusterID, replica.bootstrappedMembers)
     (state.isBootstrapDue, state.isInitialMember) = (replica.isBootstrapDeferred, replica.isInitialMember)
     state.isSuccessor = status.leaderAddress == nil ? nil : status.clusterID?.isSuccessor(in: status.term)
-    state.isAlone = status.members.count == 1
+    state.members = status.members.map(\.address)
     state.voters = status.members.filter(\.isVoter).map(\.address)
     return state
   }
