@@ -151,6 +151,7 @@ struct NodeStartupTests {
     arguments: [
       ("", ["a:1"]), ("\(ClusterID(6)) a:1 s:1", ["a:1"]), ("\(ClusterID(7)) z:1", ["a:1"]),
       ("\(ClusterID(7)) a:1", ["a:1", "b:1"]), ("\(ClusterID(7)) a:1,b:1,s:1", ["a:1", "b:1", "s:1"]),
+      ("\(ClusterID(7)) a:1,b:1,s:1", ["a:1", "b:1"]), ("\(ClusterID(7)) a:1,b:1", ["a:1", "b:1", "s:1"]),
     ])
   func ignoredClaim(record: String, voters: [String]) {
     var directory = NodeStartup.Directory()

@@ -94,6 +94,9 @@ def test_a_first_node_stops_serving_once_its_members_claim_it(raftnode: Path, st
             node.start()
         first.await_ready()
         await_claims(first, others)
+        # This request makes the node judge its peers again.
+        with first.json() as client:
+            assert "error" in client.ask({"type": "member", "action": "remove", "addr": others[0].address})
         assert run(first, "get", "color").stdout.strip() == '"red"'
 
 
@@ -184,6 +187,8 @@ def test_a_directory_of_an_earlier_cluster_stops_no_other_member(raftnode: Path)
         stale.start()
         await_claims(others[0], [stale])
         others[0].await_ready()
+        eventually("it is removed", lambda: run(others[0], "member", "remove", stale.address).returncode == 0)
+        await_claims(others[0], [stale])
         assert grants_lock(others[0])
 
 

@@ -204,6 +204,7 @@ extension ClusterMembership {
   /// Restarts as an empty node with the ID `node`.
   package mutating func beginAgain(as node: NodeID) {
     lastWaiting = nil
+    bootstrappedMembers = []
     around.beginAgain()
     founding = ClusterBootstrap(
       own: options.member(node, at: address, .memory), peers: around.given, note: file?.note,

@@ -319,7 +319,9 @@ package struct ClusterMembership: Sendable {
   /// Takes a part in a failover, in this cluster or in the fork's child.
   mutating func take(_ fork: ForkStanding, in cluster: ClusterID) {
     let stored = storedIdentity
-    if cluster != identity.cluster { (founded, around.isNoteDue) = (nil, file != nil) }
+    if cluster != identity.cluster {
+      (founded, bootstrappedMembers, around.isNoteDue) = (nil, [], file != nil)
+    }
     (identity.cluster, identity.fork) = (cluster, fork)
     if storedIdentity != stored { act(.settle(storedIdentity)) }
     act(.identify(identity))

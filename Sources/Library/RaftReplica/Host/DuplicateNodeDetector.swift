@@ -64,7 +64,9 @@ final class DuplicateNodeDetector {
     if !cluster.isOnlyMember {
       rivalPeers = []
     } else if id.isSuccessor(in: running.driver.node.term) {
-      rivalPeers = isOutnumbered(by: cluster.formerVoters) ? foreign(among: cluster.formerVoters) : []
+      // Mere callers don't count. The operator may have recovered this node in spite of them, and no event tells that they are gone.
+      let peers = foreign(among: cluster.formerVoters).filter { cluster.around.probed.contains($0) }
+      rivalPeers = peers.count > max(cluster.formerVoters.count / 2, 1) ? peers : []
     } else {
       (rivalPeers, isInDoubt) = (cluster.probedElsewhere, cluster.awaitsProbe)
     }

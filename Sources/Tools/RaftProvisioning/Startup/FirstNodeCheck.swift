@@ -34,10 +34,11 @@ struct FirstNodeCheck {
 
   /// Returns the claimant if this node must yield to it.
   ///
-  /// A claim from a member's address doesn't count. Otherwise, one member that starts with a directory of an earlier cluster
-  /// would stop the healthy others. Nor does any claim once the cluster can serve without its initial members.
+  /// A claim from the address of a present or initial member doesn't count. Otherwise, one member that starts with a directory
+  /// of an earlier cluster would stop the healthy others, at the latest when they remove it. Nor does any claim count once the
+  /// cluster can serve without its initial members.
   private func survivor(in cluster: NodeStartup.ClusterState, startedAt initial: [String]) -> String? {
-    guard let claimant = cluster.claimant, !cluster.members.contains(claimant),
+    guard let claimant = cluster.claimant, !(cluster.members + initial).contains(claimant),
       initial.first == options.address,
       2 * cluster.voters.count(where: initial.contains) > cluster.voters.count
     else { return nil }
