@@ -193,6 +193,7 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
 
   final func letGo(because refusal: ClientRefusalReason) {
     countEviction()
+    memory.writeOff(account)
     end(telling: text(of: refusal), .memory)
   }
 
@@ -267,8 +268,11 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
 
   /// Updates the memory that the client uses. This may close the connection.
   func countMemory() {
+    let former = account.bytes
     memory.note(heldBytes, for: account)
-    if memory.bytes >= ClientBackpressure.largeBytes { memory.noteInBudget(account.bytes, of: self) }
+    if memory.bytes >= ClientBackpressure.largeBytes {
+      memory.noteInBudget(account.bytes, after: former, of: self)
+    }
     if connection.loop.movedBytes >= memory.nextSocketLook { memory.lookAtSockets(on: connection.loop) }
   }
 

@@ -56,7 +56,7 @@ struct ClientBackpressure {
     /// Tell the admission controller that all large requests may go.
     case admitAll
     case close(UInt64)
-    /// Close small clients, because there is no large one.
+    /// Close small clients, because the large ones hold too little.
     case closeSmall(bytes: Int)
   }
 
@@ -193,17 +193,33 @@ struct ClientBackpressure {
     }
     nextDrop = now + 100
     let isLastChance = wait >= MemoryBudget.commandWaitMaxForReplies - Self.closingMilliseconds
-    if isLastChance, gauge.isCritical { return Self.relieveExhaustion(among: clients) }
+    if isLastChance, gauge.isCritical { return free(Self.mediumBytes, among: clients, allBytes: 0) }
     return Self.order(of: clients, in: .commandWaits).prefix(1).map(Effect.close)
   }
 
-  /// Returns what to close when the process is about to exceed its limit.
-  static func relieveExhaustion(among clients: [Client]) -> [Effect] {
-    clients.isEmpty
-      ? [.closeSmall(bytes: mediumBytes)] : order(of: clients, in: .exhausted).prefix(1).map(Effect.close)
+  /// Returns what to close when the process is about to exceed its limit: at least as much as the clients have grown since the
+  /// last sample, as far as they exceed their share.
+  ///
+  /// Counter-example to closing one client each time: 1,400 subscribers have 200 KB each, and every sample follows a MiB of growth.
+  func relieveExhaustion(among clients: [Client], allBytes: Int, grownBy growth: Int) -> [Effect] {
+    let wanted = min(max(growth, shareBytes / 8), allBytes - shareBytes)
+    return free(max(wanted, Self.mediumBytes), among: clients, allBytes: allBytes)
   }
 
-  /// Only one client goes at a time, so addresses don't count here, and neither do tenants once memory is exhausted. Otherwise, a
+  private func free(_ wanted: Int, among clients: [Client], allBytes: Int) -> [Effect] {
+    var (effects, rest) = ([Effect](), wanted)
+    var order = Self.order(of: clients, in: .exhausted)
+    while rest > 0, let id = order.next() {
+      effects.append(.close(id))
+      rest -= clients.first { $0.id == id }?.closableBytes ?? 0
+    }
+    // If running requests hold the memory, closing the small clients wouldn't help.
+    let smallBytes = clients.reduce(allBytes) { $0 - $1.heldBytes }
+    if rest > 0, clients.isEmpty || smallBytes > shareBytes / 2 { effects.append(.closeSmall(bytes: rest)) }
+    return effects
+  }
+
+  /// Few clients go at a time, so addresses don't count here, and neither do tenants once memory is exhausted. Otherwise, a
   /// reply of 30 MiB could end the process while the node closes the small connections of another.
   private static func order(of clients: [Client], in shortage: ConnectionSheddingOrder<UInt64>.MemoryPressure)
     -> ConnectionSheddingOrder<UInt64>

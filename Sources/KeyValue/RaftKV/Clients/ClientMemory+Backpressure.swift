@@ -17,8 +17,10 @@ extension ClientMemory {
     fileprivate(set) var backpressure: ClientBackpressure
     fileprivate var large: [UInt64: BaseClientHandler] = [:]
     fileprivate var grant: AdmissionGate.Grant?
-    /// The memory of all clients when the free memory was last measured.
+    /// The memory of all clients at the last sample that their growth has caused.
     fileprivate var checkedBytes = 0
+    /// The size of the output buffers that have grown since the free memory was last measured. Each may have doubled.
+    fileprivate var grownBufferBytes = 0
     fileprivate var isLooking = false
     private var reported = (clients: 0, replies: 0)
 
@@ -42,7 +44,7 @@ extension ClientMemory {
   private static var period: UInt64 { 10 }
 
   /// Tells the budget of the memory that a client holds now. This may close its connection or another one.
-  func noteInBudget(_ held: Int, of client: BaseClientHandler) {
+  func noteInBudget(_ held: Int, after former: Int, of client: BaseClientHandler) {
     guard let link, case let isLarge = held >= ClientBackpressure.largeBytes,
       isLarge || bytes > link.backpressure.shareBytes
     else { return }
@@ -51,11 +53,18 @@ extension ClientMemory {
     // A subscriber's output is one array, which briefly takes three times its size when it grows.
     if client.connection.pendingBytes > link.budget.bytes / 8, !client.isOver { return client.letGo() }
     // One turn of the loop can answer hundreds of clients, so this can't wait for the next look.
-    guard bytes > link.backpressure.shareBytes, bytes - link.checkedBytes >= ClientBackpressure.mediumBytes
-    else { return }
-    link.checkedBytes = bytes
+    guard bytes > link.backpressure.shareBytes else { return }
+    if held > former { link.grownBufferBytes += client.connection.pendingBytes }
+    let growth = bytes - link.checkedBytes
+    guard max(growth, link.grownBufferBytes) >= ClientBackpressure.mediumBytes else { return }
+    link.grownBufferBytes = 0
+    let isExhausted = link.budget.isExhausted
+    guard isExhausted || growth >= ClientBackpressure.mediumBytes else { return }
     let clients = sample(link)
-    if link.budget.isExhausted { perform(ClientBackpressure.relieveExhaustion(among: clients), link) }
+    if isExhausted {
+      perform(link.backpressure.relieveExhaustion(among: clients, allBytes: bytes, grownBy: growth), link)
+    }
+    link.checkedBytes = bytes
   }
 
   /// Returns whether the node may read more from a large client. If not, it calls ``BaseClientHandler/pump()`` later.
@@ -119,7 +128,7 @@ extension ClientMemory {
       case .retry(let id): link.large[id]?.pump()
       case .admitAll: link.admission.conditionsChanged()
       case .close(let id): if let client = link.large[id], !client.isOver { client.letGo() }
-      case .closeSmall(let bytes): shrink(by: bytes)
+      case .closeSmall(let bytes): shrink(by: bytes, below: ClientBackpressure.largeBytes)
       }
     }
   }

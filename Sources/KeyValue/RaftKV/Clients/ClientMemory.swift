@@ -131,11 +131,13 @@ final class ClientMemory: @unchecked Sendable {
     while isOverLimit, let account = order.next() { evict(account) }
   }
 
-  /// Closes connections until they have released some memory.
-  func shrink(by wanted: Int) {
+  /// Closes connections that hold less than `heldBytes` each, until they have released some memory.
+  func shrink(by wanted: Int, below heldBytes: Int) {
     let target = bytes - wanted
     var order = order(in: .exhausted)
-    while bytes > target, let account = order.next() { evict(account) }
+    while bytes > target, let account = order.next() {
+      if account.bytes < heldBytes { evict(account) }
+    }
   }
 
   private func order(in shortage: ConnectionSheddingOrder<Account>.MemoryPressure) -> ConnectionSheddingOrder<
@@ -151,9 +153,11 @@ final class ClientMemory: @unchecked Sendable {
     return ConnectionSheddingOrder(candidates, in: shortage)
   }
 
+  /// Notes that a connection is closing. Its account closes only in the next turn, and others must not go for its memory meanwhile.
+  func writeOff(_ account: Account) { change(account, to: 0) }
+
   private func evict(_ account: Account) {
-    let holder = account.holder
-    change(account, to: 0)
-    holder?.letGo()
+    writeOff(account)
+    account.holder?.letGo()
   }
 }

@@ -79,6 +79,7 @@ final class SentinelPortHandler: BaseClientHandler, @unchecked Sendable {
     guard isListening, !isOver else { return }
     client.announce(text)
     connection.write(client.writer.take())
+    countMemory()
   }
 
   /// Sends a subscriber to another sentinel, because this one wouldn't hear of a new master.
