@@ -27,7 +27,7 @@ struct SnapshotPacingTests {
     #expect(sizes[1] - sizes[0] > Self.data / 8 && sizes[2] - sizes[1] > Self.data / 8)
   }
 
-  @Test("come before the log outgrows the memory that a restart has for it")
+  @Test("come before the log outgrows its share of the memory")
   func memory() {
     var options = ReplicaOptions()
     options.replayBytesMax = 100 << 20

@@ -258,3 +258,20 @@ def test_a_mended_version_applies_the_command(raftnode, trapping):
         node.kill()
         late = run(raftnode, *shlex.split(ADVICE.search(node.log)[3]), "--yes")
         assert late.returncode == 1 and "no record of a crash" in late.stderr
+
+
+def test_a_skip_counts_in_a_log_that_is_replayed_in_portions(raftnode, trapping):
+    with Cluster(raftnode, 3, store="log", environment=trapping) as cluster:
+        supervise(cluster, crashes=3)
+        for node in cluster.nodes:
+            await_crashed(node, is_skipped=True)
+        with cluster.await_leader().redis() as client:
+            for _ in range(12):
+                client.insist("SET", "long", bytes(500_000))
+        cluster.kill()
+        for node in cluster.nodes:
+            del node.environment["LD_PRELOAD"]
+        cluster.start()
+        for node in cluster.nodes:
+            with node.redis() as client:
+                assert client.insist("EXISTS", "app:half").text == b"0"

@@ -116,7 +116,8 @@ public struct SnapshotReader: Sendable {
     }
     var bytes = try reader.readRaw(reader.remaining)
     // The size of the source may be false too, so only a plausible length is trusted.
-    bytes.reserveCapacity(min(count, 65 << 20))
+    let capacity = min(count, 65 << 20)
+    if source.mayAllocate(capacity) { bytes.reserveCapacity(capacity) }
     while bytes.count < count, let piece = source.next() {
       reader = ByteReader(piece)
       bytes += try reader.readRaw(min(count - bytes.count, piece.count))
@@ -183,6 +184,8 @@ package final class SnapshotChunkReader: @unchecked Sendable {
   private let bytes: UInt64
   private var offset: UInt64 = 0
   package private(set) var failure: StoreError?
+  /// Gets the number of unread bytes, and the size of a block that is about to be allocated. If it throws, the source ends.
+  package var expectRoom: (_ remaining: Int, _ blockBytes: Int) throws(StoreError) -> Void = { _, _ in }
 
   /// Creates a source for `snapshot`. The parameters of `read` are an offset and a number of bytes.
   package convenience init(_ snapshot: Snapshot, read: @escaping (UInt64, Int) throws(StoreError) -> Bytes?) {
@@ -197,9 +200,14 @@ package final class SnapshotChunkReader: @unchecked Sendable {
 
   package var remaining: UInt64 { bytes - offset }
 
+  fileprivate func mayAllocate(_ blockBytes: Int) -> Bool {
+    do throws(StoreError) { try expectRoom(Int(clamping: remaining), blockBytes) } catch { failure = error }
+    return failure == nil
+  }
+
   /// Returns the next chunk, or nil at the end or after an error.
   package func next() -> Bytes? {
-    guard failure == nil, offset < bytes else { return nil }
+    guard failure == nil, offset < bytes, mayAllocate(0) else { return nil }
     do throws(StoreError) {
       let count = Int(min(Self.chunkBytes, bytes - offset))
       guard let piece = try read(offset, count) else {

@@ -15,11 +15,12 @@ extension RaftNode {
   ///
   /// - Parameter snapshot: Another node's applied state, which the store has received completely.
   /// - Returns: False if that isn't possible now, because this node leads, lacks the snapshot's last entry,
-  ///   has handed out later ones, or is busy with a leader's snapshot. Nothing has changed then.
+  ///   has handed out later ones or left them in its store, or is busy with a leader's snapshot. Nothing has changed then.
   package mutating func replaceState(with snapshot: Snapshot, into outputs: inout Outputs) -> Bool {
     let index = snapshot.last.index
     guard !isLeader, engine.incoming == nil, !engine.writes.isInstalling, engine.handedOutIndex <= index,
-      engine.log.contains(snapshot.last), configuration(at: index) == snapshot.configuration
+      tail.base <= index, engine.log.contains(snapshot.last),
+      configuration(at: index) == snapshot.configuration
     else { return false }
     engine.commit(through: index, into: &outputs)
     engine.log.compact(through: index)

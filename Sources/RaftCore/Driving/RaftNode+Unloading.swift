@@ -1,8 +1,9 @@
-// Support for a driver that reads old entries from its store, so that a member that is away costs no memory.
+// Support for a driver that reads old entries from its store, so that neither a member that is away nor a long
+// replay costs memory.
 
 extension RaftNode {
   /// The index after which the node has its entries in memory. Of the retained ones up to there, it knows only the terms
-  /// and sizes.
+  /// and sizes. After a restart, it may be beyond the applied index.
   @inlinable package var loadedBase: LogIndex { tail.base }
 
   /// The size of the entries that are in memory, in bytes.

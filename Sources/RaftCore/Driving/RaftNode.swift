@@ -418,7 +418,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     engine.checkInvariants()
     precondition(tail.lastIndex == engine.log.lastIndex, "every entry in the log has its payload")
     precondition(tail.base >= engine.log.base.index, "payloads are kept no longer than positions")
-    precondition(tail.base <= max(engine.log.base.index, appliedIndex), "only applied entries are unloaded")
+    precondition(tail.base <= max(engine.log.base.index, commitIndex), "only committed entries are unloaded")
   }
 
   /// Traps with the broken rule if no valid step leads from `earlier` to this state of the same node.

@@ -20,7 +20,7 @@ public struct RecoveredState<Payload: Sendable>: Sendable {
   /// Whether acknowledged entries may be missing from the end of the log, because the machine failed before
   /// writes were synced.
   public var mayLackEntries = false
-  /// The index through which `entries` lack their commands, which have stayed in the store.
+  /// The index through which `entries` may lack their commands, which have stayed in the store.
   package var unloadedIndex = LogIndex.zero
 
   /// Creates a description of recovered state.
@@ -73,7 +73,9 @@ public struct RecoveredState<Payload: Sendable>: Sendable {
       faults.append(
         "applied index \(appliedIndex) is before the log's beginning \(base): a snapshot is missing")
     }
-    if unloadedIndex > appliedIndex { faults.append("entry \(unloadedIndex) is neither applied nor loaded") }
+    if unloadedIndex > committedIndex {
+      faults.append("entry \(unloadedIndex) is neither committed nor loaded")
+    }
     checkConfigurations(into: &faults)
     if let snapshot { faults += self.faults(of: snapshot) }
     // The configuration in force at an index is known only if the log is sound.

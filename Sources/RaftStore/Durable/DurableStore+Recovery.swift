@@ -4,7 +4,7 @@ import RaftCore
 
 /// A store that can leave the commands of its log on the device when it recovers.
 package protocol PayloadSkippingLogStore: LogStore, SnapshotStore {
-  /// Like ``LogStore/recover()``. If `isSparing` and the store keeps a state, the entries come without their commands.
+  /// Like ``LogStore/recover()``. If `isSparing`, the entries come without their commands.
   mutating func recover(isSparing: Bool) throws(StoreError) -> RecoveredState<Bytes>?
 }
 
@@ -19,7 +19,6 @@ extension DurableStore: PayloadSkippingLogStore {
   }
 
   package mutating func recover(isSparing: Bool) throws(StoreError) -> RecoveredState<Bytes>? {
-    let isSparing = isSparing && states != nil
     guard let stored = try LogBaseRecord.read(in: consensus) else { return try recoverNothing() }
     base = stored
     guard let state = try HardStateRecord.read(in: consensus) else {

@@ -28,7 +28,7 @@ extension DurableStore {
   /// - Parameter fill: Fills a ``newState()`` from the snapshot, flushes it and closes it.
   package mutating func unpack(_ fill: (Snapshot, inout Self) throws(StoreError) -> Void) throws(StoreError) {
     guard let states, try LogBaseRecord.read(in: consensus)?.snapshot != nil,
-      let snapshot = try recover()?.snapshot
+      let snapshot = try recover(isSparing: true)?.snapshot
     else { return }
     try states.removeAll(but: 0)
     try fill(snapshot, &self)
@@ -39,13 +39,26 @@ extension DurableStore {
 
   /// Replaces the state with a snapshot of it. Call this after ``recover()``. A crash leaves one or the other.
   ///
-  /// - Parameter write: Writes the snapshot. It returns nil if the state is empty.
-  package mutating func pack(_ write: (SnapshotDraft) throws(StoreError) -> Snapshot?) throws(StoreError) {
+  /// - Parameters:
+  ///   - write: Writes the snapshot. It returns nil if the state is empty.
+  ///   - accept: Gets the snapshot, and a store to read it from. If it throws, the state stays.
+  package mutating func pack(
+    _ write: (SnapshotDraft) throws(StoreError) -> Snapshot?,
+    accept: (Snapshot, Self) throws(StoreError) -> Void
+  ) throws(StoreError) {
     try conversion.take()?.run()
     let draft = beginSnapshot()
     let snapshot = try write(draft)
     try change { stores throws(StoreError) in try stores.data.flush() }
+    let former = base
     (base.state, base.snapshot, base.generation) = (0, snapshot, snapshot == nil ? 0 : draft.generation)
+    do throws(StoreError) {
+      if let snapshot { try accept(snapshot, self) }
+    } catch {
+      base = former
+      try draft.discard()
+      throw error
+    }
     putBase()
     try commitBatch()
   }

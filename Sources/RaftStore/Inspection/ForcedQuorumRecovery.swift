@@ -56,7 +56,7 @@ extension DurableStore {
   mutating func becomeOnlyVoter(
     _ identity: NodeIdentity, replacingFrom cut: LogIndex? = nil, with last: Entry<Bytes>? = nil
   ) throws(StoreError) -> EntryID {
-    guard let known = try self.identity(), let recovered = try recover() else {
+    guard let known = try self.identity(), let recovered = try recover(isSparing: true) else {
       throw .corrupt("the node is not in a cluster: there is nothing to recover")
     }
     guard identity.cluster != nil, identity.cluster != known.cluster, identity.node != known.node else {

@@ -117,6 +117,18 @@ package final class MemoryBudget: Sendable {
     gauge(min(bytes / 6, 256 << 20, 16 << 20 + 4 * min(held, bytes)), largeBytes(adding: blockBytes))
   }
 
+  /// Returns the limit, and how much of it is used, if the process can't take so many more bytes even after a wait.
+  ///
+  /// Unlike the other questions, it leaves out the pages of files, because the kernel drops those before it kills.
+  package func shortage(of wanted: Int, largeBytes: Int) -> (limit: MemoryLimit, usedBytes: Int)? {
+    guard !gauge(wanted, largeBytes), !mayBeFreedSoon, let allowance, let sizes = ProcessResourceUsage.memory
+    else { return nil }
+    let limit = allowance.limit
+    if let dataBytes = limit.dataBytes, dataBytes - sizes.data < wanted { return (limit, sizes.data) }
+    let free = allowance.bytes - (sizes.resident - sizes.files)
+    return free < wanted ? (limit, limit.residentBytes - free) : nil
+  }
+
   /// Returns the most that one command may take. The rest is for the log, caches, buffers and clients, and in an in-memory
   /// store also for the data. Snapshots give way to a command. It is never less than two copies of a request of an eighth of
   /// the budget, which release 0.6 accepted.

@@ -192,7 +192,7 @@ extension SimulatedWorld {
     let node = nodes[slot]
     chooseFormat(for: node)
     node.store = try node.device.openStore(isSynced: !node.isUnsynced, segmentsLevel: node.segmentsLevel)
-    var found = try node.store.recover(isSparing: Machine.self is any StoredStateMachine.Type)
+    var found = try node.store.recover(isSparing: true)
     var identity =
       try node.store.identity() ?? NodeIdentity(node: node.id, cluster: nil, address: node.address)
     if found != nil, identity.cluster == nil {
@@ -200,7 +200,8 @@ extension SimulatedWorld {
     }
     identity.address = node.address
     if try node.store.identity() != identity { try node.store.setIdentity(identity) }
-    let applier = try Applier.starting(from: blank(of: node), &found, in: &node.store)
+    let applier = try Applier.starting(
+      from: blank(of: node), &found, in: &node.store, committedBytesMax: options.applyBytesMax)
     return (identity, found, applier)
   }
 

@@ -30,20 +30,24 @@ extension Applier: AnySnapshottableApplier {
   ///   - blank: An applier in its initial state.
   ///   - recovered: The state recovered from the store. Its applied index is updated.
   ///   - store: The store, after recovery.
-  /// - Throws: `StoreError` if the state or the snapshot can't be read, or doesn't match the log.
+  ///   - committedBytesMax: The size of the committed entries that are loaded for the replay. Earlier ones stay in the store.
+  ///   - memory: The check for a state in memory; nil if the replica doesn't depend on the real process.
+  /// - Throws: `StoreError` if the state or the snapshot can't be read, doesn't match the log, or doesn't fit.
   package static func starting(
     from blank: Applier, _ recovered: inout RecoveredState<Bytes>?,
-    in store: inout some LogStore & SnapshotStore
+    in store: inout some LogStore & SnapshotStore, committedBytesMax: Int = 1 << 20,
+    memory: StartupMemoryCheck? = nil
   ) throws(StoreError) -> Applier {
     var applier = blank
     if Machine.canKeepState, let state = try store.openState() {
       try applier.keep(in: state)
       try applier.checkFit(recovered)
       recovered?.appliedIndex = applier.last.index
-      try recovered?.loadUnapplied(from: &store)
-      return applier
+    } else if let snapshot = recovered?.snapshot {
+      try applier.restore(snapshot, from: store, memory)
     }
-    if let snapshot = recovered?.snapshot { try applier.restore(snapshot, from: store) }
+    try recovered?.loadUnapplied(
+      from: &store, committedBytesMax: committedBytesMax, applier.keepsState ? nil : memory)
     return applier
   }
 
@@ -105,8 +109,8 @@ extension Applier: AnySnapshottableApplier {
   }
 
   /// Restores a snapshot from a store. Call this on an applier in its initial state.
-  private mutating func restore(
-    _ snapshot: Snapshot, from store: some SnapshotStore
+  mutating func restore(
+    _ snapshot: Snapshot, from store: some SnapshotStore, _ memory: StartupMemoryCheck? = nil
   ) throws(StoreError) {
     let state = state
     let source = SnapshotChunkReader(snapshot) { offset, count throws(StoreError) in
@@ -115,6 +119,11 @@ extension Applier: AnySnapshottableApplier {
       state?.spillIfFull()
       (store as? MemoryLogStore)?.discardInstalled(fingerprint: snapshot.fingerprint, upTo: offset)
       return try store.read(fingerprint: snapshot.fingerprint, offset: offset, count: count)
+    }
+    if let memory {
+      source.expectRoom = { remaining, blockBytes throws(StoreError) in
+        try memory.expectRoom(remaining: remaining + memory.logBytes, blockBytes: blockBytes)
+      }
     }
     var reader = SnapshotReader(source)
     do throws(MalformedBytes) {
@@ -139,16 +148,52 @@ extension Applier: AnySnapshottableApplier {
 }
 
 extension RecoveredState<Bytes> {
-  /// Reads the commands that a sparing recovery has left in the store, as far as the state lacks them.
+  /// Reads the commands that a sparing recovery has left in the store, and that must be in memory. The driver fetches the
+  /// others when it applies them. Those are all committed, so no leader can replace them.
   ///
-  /// Counter-example to reading all: the log has grown to a gigabyte for a member that is down. Another member restarts
-  /// within the memory that it has always needed, and is killed at each attempt.
-  fileprivate mutating func loadUnapplied(from store: inout some LogStore) throws(StoreError) {
-    guard unloadedIndex > appliedIndex else { return }
-    guard let loaded = try store.entries(after: appliedIndex, through: unloadedIndex) else {
-      throw .corrupt("the entries after \(appliedIndex) are missing from the log")
+  /// Counter-example to reading all: a node is killed twice while it takes a snapshot, so its log has three times the size
+  /// of its data. It restarts within the memory that it has always needed, and is killed at each attempt.
+  fileprivate mutating func loadUnapplied(
+    from store: inout some LogStore, committedBytesMax: Int, _ memory: StartupMemoryCheck?
+  ) throws(StoreError) {
+    let (start, end) = (base.index, unloadedIndex)
+    guard start <= appliedIndex, appliedIndex < end else { return }
+    func position(_ index: LogIndex) -> Int { start.distance(to: index) - 1 }
+    var keptBytes = 0
+    unloadedIndex = min(max(commitIndex, appliedIndex), end)
+    while unloadedIndex > appliedIndex {
+      keptBytes += Int(entries[position(unloadedIndex)].bytes)
+      guard keptBytes <= committedBytesMax else { break }
+      unloadedIndex = unloadedIndex.previous
     }
-    entries.replaceSubrange(base.index.distance(to: appliedIndex)..., with: loaded)
-    unloadedIndex = appliedIndex
+    var through = appliedIndex
+    while through < end {
+      let after = through
+      var bytes = 0
+      while through < end, bytes < StartupMemoryCheck.portionBytes {
+        through = through.next
+        bytes += Int(entries[position(through)].bytes)
+      }
+      if let memory { try memory.expectRoom(remaining: memory.logBytes, blockBytes: 2 * bytes) }
+      guard let portion = try store.entries(after: after, through: through) else {
+        throw .corrupt("the entries after \(after) are missing from the log")
+      }
+      for entry in portion where entry.id.index > unloadedIndex || entry.mattersBeforeApplying {
+        entries[position(entry.id.index)] = entry
+      }
+    }
+  }
+}
+
+extension Entry where Payload == Bytes {
+  /// Whether a starting driver must know it: it decides about an earlier command, or corrects the time.
+  fileprivate var mattersBeforeApplying: Bool {
+    guard case .payload(let payload) = content, var batch = try? WriteBatchReader(payload) else {
+      return false
+    }
+    while let operation = try? batch.next() {
+      if operation.kind == .timeOffset { return true }
+    }
+    return CommandDecision(in: self) != nil
   }
 }

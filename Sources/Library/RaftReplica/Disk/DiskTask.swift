@@ -15,7 +15,7 @@ package enum DiskWorkItem: Sendable {
   case discard(fingerprint: UInt64)
   /// Reads the bytes that a message to a peer refers to.
   case read(Message)
-  /// Reads entries for a peer that lags.
+  /// Reads entries for a peer that lags, or for a replay.
   case fetch(after: LogIndex, through: LogIndex)
   /// Removes the log up to an index.
   case compact(through: LogIndex)
@@ -216,7 +216,7 @@ package enum DiskResult: ~Copyable, Sendable {
   case received(InstallSnapshot, isSound: Bool)
   /// The bytes for a message; nil if the snapshot no longer exists.
   case read(Message, Bytes?)
-  /// The entries for a peer; none if the log no longer holds all of them.
+  /// The entries for a peer or a replay; none if the log no longer holds all of them.
   case fetched(ArraySlice<Entry<Bytes>>)
   /// The result of work for a check or a repair.
   case checked(ConsistencyCheckWorkItem.Outcome)

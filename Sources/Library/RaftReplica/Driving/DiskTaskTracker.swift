@@ -63,6 +63,8 @@ struct DiskTaskTracker: Sendable {
   /// The messages that wait for entries from the store, in order, and whether the store is reading some.
   var appends: [AppendAwaitingEntries] = []
   var isFetching = false
+  /// The portion of the log that a replay has fetched, until all of it is applied.
+  var replayed: ArraySlice<Entry<Bytes>> = []
   /// The situation in which the last plans were made.
   var plannedIn: CompactionInputs?
   /// Whether the log may only be compacted up to a saved snapshot.
@@ -115,6 +117,7 @@ struct DiskTaskTracker: Sendable {
   mutating func didInstall(through index: LogIndex, dataBytes: Int) {
     if flushed != nil { flushed = index } else { bytesSinceSnapshot = 0 }
     (peakBytes, applyMilliseconds, partBytes, flushedPartBytes) = (dataBytes, 0, 0, .max)
+    replayed = []
   }
 
   /// Records the sizes of the state's recent changes, and of all parts that wait.

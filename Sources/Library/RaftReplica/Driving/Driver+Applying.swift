@@ -131,9 +131,7 @@ extension Driver {
   /// Moves the applier and the next committed entries into a job. Call this if ``hasJob()``, then run the job, and
   /// then call ``takeBack(_:after:)``.
   package mutating func lend(to job: inout ApplyJob) {
-    if let through = core.applyingThrough,
-      let entries = core.node.entries(after: core.lastApplied.index, through: through)
-    {
+    if let through = core.applyingThrough, let entries = core.unappliedEntries(through: through) {
       for entry in entries.prefix(Self.jobEntriesMax) { job.work.entries.append(entry) }
     } else {
       // A snapshot has replaced these entries in the log, and is about to replace the state.

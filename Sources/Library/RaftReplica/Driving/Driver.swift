@@ -53,6 +53,7 @@ package struct Driver: Sendable {
     core.machine.mayRunAhead = !blank.hasOwnFiles
     core.rescue.hasOwnFiles = blank.hasOwnFiles
     core.rescue.gate.adopt(ownApplier.skips)
+    core.scanUnloaded(recovered)
     core.disk.peakBytes = core.machine.dataBytes
     core.time.resume(ownApplier.timeOffset, at: ownApplier.last.index, of: recovered.entries)
     core.time.didApply(at: ownApplier.time)

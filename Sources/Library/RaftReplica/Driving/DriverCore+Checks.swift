@@ -145,7 +145,9 @@ extension DriverCore {
     }
     // A state from before the decision to skip a command may include that command.
     let lastSkip = rescue.gate.pending.last(where: \.isSkip)?.entry.index ?? .zero
-    let (number, lowest) = (boot &+ takeTicket(), max(applyingThrough ?? lastApplied.index, lastSkip))
+    // The write that installs the copy needs the entries after it in memory.
+    let lowest = max(applyingThrough ?? lastApplied.index, lastSkip, node.loadedBase)
+    let number = boot &+ takeTicket()
     carryOut(repair.begin(number, from: source, lowest: lowest, in: situation))
   }
 

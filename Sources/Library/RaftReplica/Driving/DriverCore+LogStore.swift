@@ -34,6 +34,8 @@ extension DriverCore {
 
   /// Whether a node that starts from snapshots takes the next one.
   mutating func isPeriodicSnapshotDue() -> Bool {
+    // A snapshot keeps the values that the replay overwrites, so a start could need twice the memory of the data.
+    guard !isReplayingFromStore else { return false }
     if options.isLogStore, needsSnapshotForErasure { return true }
     let (pacing, id) = (snapshotPacing, id)
     return pacing.isDue(options, position: node.configuration.members.firstIndex { $0.id == id } ?? 0)

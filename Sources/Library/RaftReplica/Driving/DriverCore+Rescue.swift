@@ -39,13 +39,21 @@ extension DriverCore {
   mutating func scanForDecisions() {
     let (scanned, last, applied) = (rescue.gate.scanned, node.lastEntry, lastApplied.index)
     guard scanned != last else { return }
-    let start =
-      scanned.index >= applied && node.term(at: scanned.index) == scanned.term ? scanned.index : applied
+    let first = isReplayingFromStore ? node.loadedBase : applied
+    let start = scanned.index >= first && node.term(at: scanned.index) == scanned.term ? scanned.index : first
     // While a snapshot replaces the log, no entries follow the applied ones.
     guard start <= last.index,
       let entries = start == last.index ? [] : node.entries(after: start, through: last.index)
     else { return }
     rescue.gate.scan(entries, after: start, through: last)
+  }
+
+  /// Notes the decisions among the entries that stay in the store until they are applied.
+  mutating func scanUnloaded(_ log: RecoveredState<Bytes>) {
+    let (base, applied) = (log.base.index, lastApplied.index)
+    guard isReplayingFromStore else { return }
+    let entries = log.entries[base.distance(to: applied)..<base.distance(to: log.unloadedIndex)]
+    if let last = entries.last?.id { rescue.gate.scan(entries, after: applied, through: last) }
   }
 
   /// Asks for a read index, which bounds what earlier processes have applied.
@@ -261,7 +269,7 @@ extension Driver {
     // While a snapshot replaces the log, there is no next entry, and an empty job ends the wait for it.
     guard let stop = core.rescue.gate.stop, stop.index == applied.next, hasEntries,
       freeApplier.isBetweenEntries,
-      let entry = core.node.entries(after: applied, through: stop.index)?.first
+      let entry = core.unappliedEntries(through: stop.index)?.first
     else {
       core.rescue.wait = nil
       return hasEntries

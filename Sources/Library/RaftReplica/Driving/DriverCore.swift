@@ -281,17 +281,18 @@ struct DriverCore: Sendable {
   ///
   /// During a flush, returns nil once as much new state is waiting in memory as is being written to disk.
   mutating func takeCommitted() -> (after: LogIndex, through: LogIndex)? {
-    if let applyingThrough { return (lastApplied.index, applyingThrough) }
+    if let applyingThrough { return awaitPortion() ? nil : (lastApplied.index, applyingThrough) }
     guard !repair.isRunning else { return nil }
     guard !disk.isFlushing || disk.recentBytes < 2 * options.stateBytes else {
       excuseApplierDuringFlush()
       return nil
     }
+    let bytesMax = min(options.applyBytesMax, isReplayingFromStore ? StartupMemoryCheck.portionBytes : .max)
     // Before the state can be stored, the log must catch up with it.
     let range = node.takeCommitted(
-      bytesMax: options.applyBytesMax, aheadOfDisk: machine.mayRunAhead && !isStateNext && !isStopping)
+      bytesMax: bytesMax, aheadOfDisk: machine.mayRunAhead && !isStateNext && !isStopping)
     applyingThrough = range?.through
-    return range
+    return range != nil && awaitPortion() ? nil : range
   }
 
   /// A state machine that waits for a flush isn't stuck, and another node's disk is hardly faster. If the disk hangs, the
@@ -309,6 +310,7 @@ struct DriverCore: Sendable {
     lastApplied = last
     self.time.didApply(at: time)
     node.didApply(through: last.index)
+    if let end = disk.replayed.last?.id.index, end <= last.index { disk.replayed = [] }
   }
 
   /// Does the work that comes after applying committed entries.

@@ -9,6 +9,8 @@ struct LogReplayProgress {
   /// The start time in milliseconds.
   let beganAt: UInt64
   var reportedAt: UInt64
+  /// Nil unless the state is in memory.
+  let memory: StartupMemoryCheck?
   /// Whether the node waits for a decision about a command that has crashed it.
   var isWaiting = false
 }

@@ -20,6 +20,8 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   var rejoin: RejoinFile?
   private(set) var replayCheck: ReplayDeterminismCheck?
   private(set) var traps: TrapJournal?
+  /// The check that goes on while the log is replayed; nil unless the state is in memory, and comes from a directory.
+  let memory: StartupMemoryCheck?
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
   ///
@@ -33,7 +35,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.folder = folder
     var recovered: RecoveredState<Bytes>?
     if var sparing = store as? any PayloadSkippingLogStore {
-      recovered = try sparing.recover(isSparing: Machine.canKeepState)
+      recovered = try sparing.recover(isSparing: true)
       store = sparing
     } else {
       recovered = try store.recover()
@@ -56,7 +58,13 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
       identity = NodeIdentity(node: newNode, cluster: nil, address: address)
       try store.setIdentity(identity)
     }
-    applier = try Self.applier(from: blank, &recovered, in: &store)
+    let check = folder.map { _ in
+      StartupMemoryCheck(
+        for: Machine.self, snapshotBytes: Int(clamping: recovered?.snapshot?.bytes ?? 0), then: recovered,
+        after: recovered?.appliedIndex ?? .zero)
+    }
+    applier = try Self.applier(from: blank, &recovered, in: &store, check)
+    memory = applier.keepsState ? nil : check
     applier.state?.reclaimSpace(keeping: applier.machine.dataBytes)
     self.recovered = recovered
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
@@ -117,9 +125,9 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
 
   private static func applier(
     from blank: Applier<Machine>, _ recovered: inout RecoveredState<Bytes>?,
-    in store: inout some LogStore & SnapshotStore
+    in store: inout some LogStore & SnapshotStore, _ memory: StartupMemoryCheck?
   ) throws(StoreError) -> Applier<Machine> {
-    try Applier.starting(from: blank, &recovered, in: &store)
+    try Applier.starting(from: blank, &recovered, in: &store, memory: memory)
   }
 }
 

@@ -40,12 +40,28 @@ extension ReplicaHost {
     let applied = opened.applier.last.index
     let through = max(recovered.commitIndex, applied)
     replay = LogReplayProgress(
-      through: through, entries: applied.distance(to: through), beganAt: start, reportedAt: loop.milliseconds)
+      through: through, entries: applied.distance(to: through), beganAt: start, reportedAt: loop.milliseconds,
+      memory: opened.memory)
     let members = running?.driver.node.configuration.members.map(\.address) ?? []
     report(.resumed(cluster: cluster, members: members, applied: applied, through: through))
     forks.resume()
     withCluster { $0.resumed(from: recovered) }
     scheduleFlush()
+  }
+
+  /// Returns the error with which a replay must stop because its state outgrows the memory. Otherwise, the process would crash,
+  /// and the next one would blame a command.
+  func shortageOfReplay(_ running: DriverBox) -> StoreError? {
+    guard let replay, let memory = replay.memory, running.driver.appliedIndex < replay.through else {
+      return nil
+    }
+    let remaining = Int(clamping: running.driver.withNode { $0.unappliedBytes })
+    do throws(StoreError) {
+      try memory.expectRoomForReplay(remaining: remaining)
+      return nil
+    } catch {
+      return error
+    }
   }
 
   /// Reports the progress once a second, and then the completion.

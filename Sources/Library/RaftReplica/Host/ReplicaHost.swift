@@ -402,7 +402,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
       guard self.running === running else { return false }
       if hasApplied, running.driver.needsFurtherTurn() { scheduleFlush() }
       running.driver.endFlush()
-      if let failure = running.driver.failure {
+      if let failure = running.driver.failure ?? (hasApplied ? shortageOfReplay(running) : nil) {
         running.driver.disown()
         fail(failure)
         return false

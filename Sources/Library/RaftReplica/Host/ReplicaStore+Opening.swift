@@ -54,6 +54,8 @@ extension ReplicaStore {
   }
 
   /// Converts the directory of a node with a database to the store `log`. After a crash, it goes on.
+  ///
+  /// It loads the new snapshot on trial, so that a database whose data doesn't fit into memory stays.
   private static func replaceDatabase<Machine>(_ options: VolumeOptions, for blank: Applier<Machine>)
     throws(StoreError)
   {
@@ -61,14 +63,25 @@ extension ReplicaStore {
     if try !store.startsWithoutState() {
       try store.expectState(in: options.path, progress: AppliedPositionRecord.lastEntry)
       var recovered = try store.recover(isSparing: true)
-      let applier = try Applier.starting(from: blank, &recovered, in: &store)
-      let configuration = recovered?.configuration(at: applier.last.index)
+      var stored: Applier<Machine>? = try Applier.starting(from: blank, &recovered, in: &store)
+      let last = stored?.last.index ?? .zero
+      let configuration = recovered?.configuration(at: last)
+      func check(_ bytes: Int) -> StartupMemoryCheck {
+        StartupMemoryCheck(for: Machine.self, snapshotBytes: bytes, then: recovered, after: last)
+      }
+      try check(stored?.dataBytes ?? 0).expectChance()
       try store.pack { draft throws(StoreError) in
-        guard applier.last.index > .zero else { return nil }
+        // This closes the database before the trial, which its caches must not distort.
+        guard let applier = stored.take(), last > .zero else { return nil }
         guard let configuration, let (frozen, view) = applier.frozen() else {
           throw applier.failure ?? .corrupt("the log in \(options.path) names no members")
         }
         return try frozen.write(to: draft, configuration, reading: view)
+      } accept: { snapshot, packed throws(StoreError) in
+        var (trial, memory) = (blank, check(Int(clamping: snapshot.bytes)))
+        // The start that follows has the log to replay too, and must not be the one that is refused.
+        memory.reservedBytes = memory.logBytes + 8 << 20
+        try trial.restore(snapshot, from: packed, memory)
       }
     }
     try store.removeStates()

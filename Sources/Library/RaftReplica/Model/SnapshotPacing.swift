@@ -22,7 +22,7 @@ struct SnapshotPacing {
   ///   they would write at the same moment, and leave no majority that answers quickly.
   func isDue(_ options: ReplicaOptions, position: Int) -> Bool {
     let turn = position % 3
-    // A restart loads all entries after the snapshot.
+    // Except with the store `log`, the entries after the snapshot stay in memory.
     let replayBytes = payloadBytes + entries * Self.entryOverhead.memory
     if replayBytes >= options.replayBytesMax / 8 * (8 - turn) { return true }
     // A few scripts can take longer than a snapshot is worth. And a restart shouldn't load much data that was deleted.
