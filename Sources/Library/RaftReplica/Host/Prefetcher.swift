@@ -55,7 +55,7 @@ final class Prefetcher {
     // Another leader may have shortened the log.
     readAhead.through = min(readAhead.through, end)
     guard max(applied, readAhead.through) < end,
-      let entries = running.driver.withNode({ $0.entries(after: applied, through: end) })
+      let entries = running.driver.core.unappliedEntries(through: end)
     else { return }
     var records: [PrefetchRequest] = []
     var bytes = 0

@@ -70,7 +70,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   package var flushes = FlushPacing()
   /// Whether a durable node keeps its data in memory, although its state machine could store it. The shell sets it.
   package var isLogStore = false
-  /// The memory that such a node may need for its log after a crash, in bytes.
+  /// The size of the log after the newest snapshot at which the next one is due, in bytes.
   package var replayBytesMax = Int.max
   /// The file of an in-memory node that has run at this address. It leads an empty durable node to that node's cluster.
   package var formerMemberFile: String?
