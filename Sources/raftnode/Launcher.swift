@@ -228,7 +228,9 @@ struct Launcher {
     if settings.volume.path == plan.givenVolume, volume == nil, let refusal = redisFiles?.refusal {
       return refusal
     }
-    guard !settings.isStoreChosen, volume?.isEmpty != false else { return "\(error)" }
+    let error = error.namingOwner(in: settings.volume.path)
+    // The directory of another user may have data, although it looks empty.
+    guard !settings.isStoreChosen, volume?.isEmpty != false, !error.namesOwner else { return "\(error)" }
     return
       "\(error). For a cache that needs no directory, and loses its data when it stops, add --store memory"
   }

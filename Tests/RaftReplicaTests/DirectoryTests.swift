@@ -72,8 +72,21 @@ struct DirectoryTests {
     }
     #expect(error?.description.contains("belongs to the cluster 'a'") == true)
     await #expect(throws: (any Error).self) { try await start(in: folder, at: addresses[1], name: nil) }
-    try FileManager.default.removeItem(atPath: folder.path + "/NAME")
+    try "b\n".write(toFile: folder.path + "/NAME", atomically: true, encoding: .utf8)
     try await start(in: folder, at: addresses[1], name: "b").stop()
+  }
+
+  @Test("a replica stops when its log is removed")
+  func removedLog() async throws {
+    let folder = try TemporaryDirectory()
+    defer { folder.remove() }
+    let addresses = try reservedAddresses(1)
+    let replica = try await start(in: folder, at: addresses[0])
+    try await replica.ready()
+    try FileManager.default.removeItem(atPath: folder.path + "/consensus")
+    let failure = await replica.events.first { if case .storeFailed = $0 { true } else { false } }
+    #expect(failure?.description.contains("\(folder.path)/consensus") == true)
+    await replica.stop()
   }
 
   @Test("an invalid name is an invalid option", arguments: ["", "a b", String(repeating: "a", count: 65)])

@@ -258,3 +258,28 @@ def test_a_mended_version_applies_the_command(raftnode, trapping):
         node.kill()
         late = run(raftnode, *shlex.split(ADVICE.search(node.log)[3]), "--yes")
         assert late.returncode == 1 and "no record of a crash" in late.stderr
+
+
+def catches_traps(node):
+    with open(f"/proc/{node.process.pid}/status") as status:
+        caught = int(re.search(r"SigCgt:\s*(\w+)", status.read())[1], 16)
+    return any(caught >> (number - 1) & 1 for number in (signal.SIGILL, signal.SIGTRAP))
+
+
+@pytest.mark.parametrize("number", [signal.SIGQUIT, signal.SIGABRT, signal.SIGILL])
+def test_a_trap_is_recorded_after_a_backtrace(raftnode, trapping, number):
+    # A job in the background of a shell ignores SIGQUIT, and its nodes would inherit that.
+    signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+    environment = {**trapping, "SWIFT_BACKTRACE": "enable=yes,symbolicate=off,threads=crashed"}
+    with Cluster(raftnode, 1, store="log", environment=environment) as cluster:
+        (node,) = cluster.nodes
+        with node.redis() as client:
+            client.insist("SET", "color", "blue")
+            node.process.send_signal(number)
+            eventually("the backtrace has ended", lambda: "Backtrace took" in node.log)
+            client.insist("SET", "color", "green")
+        eventually("the handler is back", lambda: catches_traps(node), 20)
+        supervise(cluster, crashes=1)
+        # The name comes with the decision, which the node applies after the skip.
+        name = eventually("the skip has a name", lambda: await_crashed(node, is_skipped=True)["name"])
+        assert name.startswith("EVAL")

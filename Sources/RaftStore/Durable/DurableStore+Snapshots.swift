@@ -7,17 +7,21 @@ extension DurableStore: SnapshotStore {
   /// state.
   public var keepsLogBehindSnapshot: Bool { true }
 
-  /// Begins a snapshot in a new generation.
+  /// Begins a snapshot in a new generation. If it doesn't fit on the disk, the draft removes it and throws, and the store goes on.
   public mutating func beginSnapshot() -> SnapshotDraft {
     lastGeneration += 1
     let generation = lastGeneration
     var area = data
-    let (chunkBytesMax, failure) = (chunkBytesMax, failure)
+    let (chunkBytesMax, failure, room) = (chunkBytesMax, failure, SnapshotRoom(in: neededFiles?.volume))
     let draft = SnapshotDraft(generation: generation) { offset, bytes throws(StoreError) in
+      if let error = failure.error { throw error }
       do throws(StoreError) {
-        if let error = failure.error { throw error }
-        try Self.put(bytes, generation: generation, offset: offset, chunkBytesMax, into: &area)
+        try Self.put(bytes, generation: generation, offset: offset, chunkBytesMax, room, into: &area)
       } catch {
+        // This can't wait until the machine has passed all of its state, because the log needs the space.
+        if let dropped = error.asDroppedSnapshot, (try? area.apply(Self.removal(of: generation))) != nil {
+          throw dropped
+        }
         failure.note(error)
         throw error
       }
@@ -83,14 +87,23 @@ extension DurableStore: SnapshotStore {
       return false
     }
     var isSound = true
-    try change { stores throws(StoreError) in
+    try expectNoFailure()
+    do throws(StoreError) {
       if let files = receiving.files {
+        try receiving.room.expectSpace()
         isSound = try files.add(bytes)
       } else {
         try Self.put(
-          bytes, generation: receiving.generation, offset: piece.offset, stores.chunkBytesMax,
-          into: &stores.data)
+          bytes, generation: receiving.generation, offset: piece.offset, chunkBytesMax, receiving.room,
+          into: &data)
       }
+    } catch {
+      if let dropped = error.asDroppedSnapshot {
+        try dropReception()
+        throw dropped
+      }
+      failure.note(error)
+      throw error
     }
     reception?.progress.add(bytes)
     if isSound, reception?.progress.isComplete == true { isSound = try finishReception() }
@@ -101,12 +114,12 @@ extension DurableStore: SnapshotStore {
   private mutating func beginReception(
     _ piece: InstallSnapshot, _ isOfFiles: Bool
   ) throws(StoreError) -> SnapshotReceiveState {
+    let (progress, room) = (SnapshotReceiveProgress(piece), SnapshotRoom(in: neededFiles?.volume))
     if isOfFiles, let home = states as? any CheckpointableStateStorage {
-      return SnapshotReceiveState(
-        progress: SnapshotReceiveProgress(piece), files: try home.receive(bytes: piece.bytes))
+      return SnapshotReceiveState(progress: progress, room: room, files: try home.receive(bytes: piece.bytes))
     }
     lastGeneration += 1
-    return SnapshotReceiveState(progress: SnapshotReceiveProgress(piece), generation: lastGeneration)
+    return SnapshotReceiveState(progress: progress, room: room, generation: lastGeneration)
   }
 
   /// Finishes a complete snapshot. Returns whether it matches the announcement.
@@ -299,9 +312,11 @@ extension DurableStore: SnapshotStore {
 
   /// Stores bytes of a snapshot, split into chunks of limited length.
   private static func put(
-    _ bytes: Bytes, generation: UInt64, offset: UInt64, _ chunkBytesMax: Int, into data: inout Backend
+    _ bytes: Bytes, generation: UInt64, offset: UInt64, _ chunkBytesMax: Int, _ room: SnapshotRoom,
+    into data: inout Backend
   ) throws(StoreError) {
     for start in stride(from: 0, to: bytes.count, by: chunkBytesMax) {
+      try room.expectSpace()
       let key = ReplicaRecordKeys.piece(generation: generation, offset: offset + UInt64(start))
       let content = bytes[start..<min(bytes.count, start + chunkBytesMax)]
       var piece = WriteBatch()

@@ -43,6 +43,8 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   let synced: (any SyncedWriteCount)?
   /// The mark that detects the loss of unsynced writes, or nil if there is none.
   let unsynced: UnsyncedWritesMarkerFile?
+  /// The files of its directory; nil if it has none.
+  package internal(set) var neededFiles: NeededFiles?
   /// The move of a volume into its final format; nil if none is due.
   package var conversion: VolumeConversion?
   /// The number of writes of term, vote and entries so far.

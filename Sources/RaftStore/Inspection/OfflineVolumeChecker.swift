@@ -61,9 +61,8 @@ package struct OfflineVolumeChecker {
   private mutating func countFiles() {
     do throws(StoreError) {
       report.files.append(.init(name: ".", try VolumeDirectory.sizes(in: folder.path)))
-      // At a mount point, `lost+found` belongs to the file system, and only root may read it.
       for name in try VolumeDirectory.names(in: folder.path)
-      where name != "lost+found" && VolumeDirectory.isDirectory("\(folder.path)/\(name)") {
+      where !VolumeContents.isIgnored(name) && VolumeDirectory.isDirectory("\(folder.path)/\(name)") {
         report.files.append(.init(name: name, try VolumeDirectory.sizes(in: "\(folder.path)/\(name)")))
       }
     } catch { report.note(error) }

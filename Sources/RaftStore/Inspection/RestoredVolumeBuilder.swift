@@ -30,7 +30,7 @@ package enum RestoredVolumeBuilder {
       let level: UInt8
       do throws(StoreError) { level = try fill(state) } catch {
         // The directory was empty, and is still locked. This lets the operator try another moment in it.
-        for name in (try? VolumeDirectory.names(in: path)) ?? [] where name != "lost+found" {
+        for name in (try? VolumeDirectory.names(in: path)) ?? [] where !VolumeContents.isIgnored(name) {
           VolumeDirectory.removeTree("\(path)/\(name)")
         }
         throw error
@@ -77,7 +77,7 @@ package enum RestoredVolumeBuilder {
       do throws(StoreError) { names = try VolumeDirectory.names(in: path) } catch {
         throw .failed("\(error)")
       }
-      if let name = names.first(where: { $0 != "lost+found" && $0 != VolumeDirectory.download }) {
+      if let name = names.first(where: { !VolumeContents.isIgnored($0) && $0 != VolumeDirectory.download }) {
         throw .noVolume(
           "\(path) is not empty, it holds '\(name)': use a directory that is empty or doesn't exist")
       }

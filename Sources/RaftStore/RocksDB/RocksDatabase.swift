@@ -29,6 +29,8 @@ package final class RocksDatabase: @unchecked Sendable {
   private var batch: OpaquePointer
   private let lock = Mutex(())
   let place: DatabaseDirectory
+  /// The list that has its files; nil if it is only read, or in no volume.
+  private let neededFiles: NeededFiles?
   /// The location for copies of its files, or nil if none are made.
   let copies: TemporarySnapshotDirectories?
   let compactor: RocksCompactor
@@ -41,15 +43,14 @@ package final class RocksDatabase: @unchecked Sendable {
     at path: String, _ settings: Options, holding folder: (any Sendable)?,
     _ copies: TemporarySnapshotDirectories?
   ) throws(StoreError) {
-    place = DatabaseDirectory(path, holding: folder)
-    self.copies = copies
+    (self.path, self.copies, place) = (path, copies, DatabaseDirectory(path, holding: folder))
+    neededFiles = settings.isReadOnly ? nil : (folder as? VolumeDirectory)?.neededFiles
     (recordBytes, writeBufferBytes) = (settings.recordBytes, settings.writeBufferBytes)
     cacheBytes = settings.cacheBytes - settings.recordBytes
     remedy = settings.remedy
     eagerFilterBytes = settings.eagerFilterBytes
     chunkedBytesMin = settings.chunkedBytesMin
     flushBytes = max(settings.flushBytes, settings.writeBufferBytes)
-    self.path = path
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
     rocksdb_options_set_paranoid_checks(options, 1)
@@ -95,7 +96,19 @@ package final class RocksDatabase: @unchecked Sendable {
     }
     compactor = RocksCompactor(of: handle, at: path, settings, limits: limits)
     DatabaseExitLock.install()
+    addNeededFiles()
     if !settings.hasLog, !settings.isReadOnly { loadLongestRecord() }
+  }
+
+  private func addNeededFiles() {
+    neededFiles?.addDatabase(path) { [path, files = compactor.files] in
+      var names = ["CURRENT"]
+      if let manifest = FileSystemCalls.text(of: "\(path)/CURRENT", upTo: 64), manifest.hasSuffix("\n") {
+        names.append(String(manifest.dropLast()))
+      }
+      DatabaseExitLock.shared.pass { names += files.liveTables }
+      return names
+    }
   }
 
   /// After a read error, the bound stays unknown, which is safe.
@@ -183,7 +196,10 @@ package final class RocksDatabase: @unchecked Sendable {
     return handle
   }
 
-  deinit { DatabaseExitLock.shared.pass { shutDown() } }
+  deinit {
+    neededFiles?.forgetDatabase(path)
+    DatabaseExitLock.shared.pass { shutDown() }
+  }
 
   private func shutDown() {
     compactor.stop()

@@ -37,8 +37,12 @@ package protocol WritableSegmentFile: AnyObject, Sendable {
 /// A directory of the file system.
 package struct FileSystemSegmentDirectory: SegmentDirectory {
   package let path: String
+  /// The list that follows the changes of the directory; nil if it is only inspected.
+  private let neededFiles: NeededFiles?
 
-  package init(path: String) { self.path = path }
+  package init(path: String, neededFiles: NeededFiles? = nil) {
+    (self.path, self.neededFiles) = (path, neededFiles)
+  }
 
   package func drawSalt() -> UInt32 { UInt32.random(in: 1 ... .max) }
 
@@ -64,22 +68,28 @@ package struct FileSystemSegmentDirectory: SegmentDirectory {
     let flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (isNew ? O_CREAT | O_EXCL : 0)
     let descriptor = RaftSystem.open(file, flags, 0o600)
     guard descriptor >= 0 else { throw .file(file, cannotBe: isNew ? "created" : "opened") }
-    return DiskSegmentFile(descriptor, path: file)
+    return DiskSegmentFile(descriptor, path: file, among: neededFiles)
   }
 
   package func rename(_ name: String, to new: String) throws(StoreError) {
     let (from, to) = ("\(path)/\(name)", "\(path)/\(new)")
+    for file in [from, to] { neededFiles?.forget(file) }
     guard RaftSystem.rename(from, to) == 0 else { throw .file(from, cannotBe: "renamed") }
+    neededFiles?.add(to)
   }
 
   /// Removes the name at once. Freeing a large snapshot takes a tenth of a second, for which the log must not wait. The
-  /// system does that when the last descriptor is closed, so another thread closes one.
+  /// system does that when the last descriptor is closed, so another thread closes one, unless the log may need the space first.
   package func remove(_ name: String) throws(StoreError) {
     let file = "\(path)/\(name)"
     var status = stat()
     let isLarge = lstat(file, &status) == 0 && status.st_size >= 32 << 20
-    let held = isLarge ? RaftSystem.open(file, O_RDONLY | O_CLOEXEC) : -1
-    defer { if held >= 0 { SystemAllocator.releaseLater(DiskSegmentFile(held, path: file)) } }
+    let canWait = isLarge && PlatformFileOperations.space(at: path)?.free ?? 0 > UInt64(status.st_size)
+    let held = canWait ? RaftSystem.open(file, O_RDONLY | O_CLOEXEC) : -1
+    defer {
+      if held >= 0 { SystemAllocator.releaseLater(DiskSegmentFile(held, path: file), afterMilliseconds: 10) }
+    }
+    neededFiles?.forget(file)
     guard unlink(file) == 0 || errno == ENOENT else { throw .file(file, cannotBe: "removed") }
   }
 
@@ -90,14 +100,21 @@ package struct FileSystemSegmentDirectory: SegmentDirectory {
 private final class DiskSegmentFile: WritableSegmentFile, @unchecked Sendable {
   private let descriptor: Int32
   private let path: String
+  private let neededFiles: NeededFiles?
   private var lastSync = SystemClock.milliseconds
   private var unsyncedBytes = 0
   /// The number of short and rare syncs since the last long one.
   private var quietSyncs = 0
 
-  init(_ descriptor: Int32, path: String) { (self.descriptor, self.path) = (descriptor, path) }
+  init(_ descriptor: Int32, path: String, among neededFiles: NeededFiles? = nil) {
+    (self.descriptor, self.path, self.neededFiles) = (descriptor, path, neededFiles)
+    neededFiles?.add(path, openAs: descriptor)
+  }
 
-  deinit { close(descriptor) }
+  deinit {
+    neededFiles?.willClose(descriptor, of: path)
+    close(descriptor)
+  }
 
   func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError) {
     unsyncedBytes += bytes.count

@@ -98,6 +98,7 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
 /// or the files of a database.
 struct SnapshotReceiveState: Sendable {
   var progress: SnapshotReceiveProgress
+  let room: SnapshotRoom
   var generation: UInt64 = 0
   var files: DirectorySnapshotReceiver?
   /// The directory, once all files have arrived.

@@ -81,9 +81,14 @@ package struct FileSnapshotStore: OrderedStore {
     }.sorted()
   }
 
+  /// Returns the names of those files.
+  static func names(in folder: any SegmentDirectory) throws(StoreError) -> [String] {
+    try numbers(in: folder).map { Generation(number: $0).name }
+  }
+
   /// Removes the files of all generations, and nothing else in their directory.
   static func remove(from folder: any SegmentDirectory) throws(StoreError) {
-    for number in try numbers(in: folder) { try folder.remove(Generation(number: number).name) }
+    for name in try names(in: folder) { try folder.remove(name) }
   }
 
   /// Returns the length of the record at a position; nil unless the file holds all of it.

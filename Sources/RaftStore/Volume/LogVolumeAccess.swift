@@ -44,7 +44,7 @@ struct SystemVolume: LogVolumeAccess {
 
   var path: String { folder.path }
   var format: VolumeDirectory.Format { folder.format }
-  var logDirectory: any SegmentDirectory { FileSystemSegmentDirectory(path: logPath) }
+  var logDirectory: any SegmentDirectory { directory(at: logPath) }
   var hasLogDirectory: Bool { VolumeDirectory.isDirectory(logPath) }
   var segmentBytes: Int { SegmentLog.segmentBytes }
 
@@ -52,6 +52,20 @@ struct SystemVolume: LogVolumeAccess {
   private var snapshotsPath: String { "\(path)/snapshots" }
   private var options: RocksDatabase.Options {
     RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
+  }
+
+  private func directory(at path: String) -> FileSystemSegmentDirectory {
+    FileSystemSegmentDirectory(path: path, neededFiles: folder.neededFiles)
+  }
+
+  /// Adds the segments and snapshots of former processes to the needed files. Opening the stores reports what can't be read.
+  func addStoredFiles() {
+    for name in (try? logDirectory.names()) ?? [] where SegmentName.number(in: name) != nil {
+      folder.neededFiles.add("\(logPath)/\(name)")
+    }
+    for name in (try? FileSnapshotStore.names(in: directory(at: snapshotsPath))) ?? [] {
+      folder.neededFiles.add("\(snapshotsPath)/\(name)")
+    }
   }
 
   /// Gives a new volume its empty log. The directory `snapshots` is made afterwards, so a volume that has it
@@ -65,8 +79,7 @@ struct SystemVolume: LogVolumeAccess {
 
   func openSnapshots() throws(StoreError) -> VolumeSnapshots {
     try VolumeDirectory.makePrivateDirectory(snapshotsPath)
-    return try VolumeSnapshots(in: self, FileSystemSegmentDirectory(path: snapshotsPath)) {
-      () throws(StoreError) in
+    return try VolumeSnapshots(in: self, directory(at: snapshotsPath)) { () throws(StoreError) in
       try openSnapshotDatabase()
     }
   }

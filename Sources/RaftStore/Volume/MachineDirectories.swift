@@ -23,6 +23,7 @@ final class MachineDirectories: ClusterIDRecordingStorage {
     init(_ path: String, in volume: VolumeDirectory) { (self.path, self.volume) = (path, volume) }
 
     deinit {
+      volume.neededFiles.forget(path)
       // If this fails, the next start tries again.
       if isObsolete.load(ordering: .relaxed) { try? DirectoryCrashImage.remove(path) }
     }
@@ -50,6 +51,7 @@ final class MachineDirectories: ClusterIDRecordingStorage {
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
     let place = OpenGenerationDirectory("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
     try VolumeDirectory.makePrivateDirectory(place.path)
+    volume.neededFiles.add(place.path)
     opened.withLock { $0.append(WeakReference(place: place)) }
     return DurableMachineMetadataDevice(place, clusters: clusters)
   }

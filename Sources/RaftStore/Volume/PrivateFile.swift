@@ -28,9 +28,9 @@ package enum PrivateFile {
   private static func removeDraft(_ path: String) throws(StoreError) {
     // On NFS, an exclusive lock needs a descriptor that can write.
     let descriptor = open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    guard descriptor >= 0 else { throw .failed(refusal(of: path)) }
+    guard descriptor >= 0 else { throw failureToOpen(path) }
     defer { close(descriptor) }
-    guard isOwn(descriptor, owners: [geteuid()]) else { throw .failed(refusal(of: path)) }
+    try expectTrusted(descriptor, at: path)
     guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
       throw .failed("the file \(path) is being written by another process")
     }
@@ -39,22 +39,14 @@ package enum PrivateFile {
 
   /// Opens a permanent file for reading and writing, or creates it if it is missing.
   ///
-  /// The file may belong to this user or to the owner of the directory. That allows a node to run as root in
-  /// another user's directory.
-  ///
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
   package static func openLasting(_ name: String, in folder: String) throws(StoreError) -> Int32 {
     let path = "\(folder)/\(name)"
     let descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else {
-      throw .failed(
-        errno == ELOOP ? refusal(of: path) : "the file \(path) cannot be opened: \(systemReason())")
-    }
-    var status = stat()
-    let owners = stat(folder, &status) == 0 ? [geteuid(), status.st_uid] : [geteuid()]
-    guard isOwn(descriptor, owners: owners) else {
+    guard descriptor >= 0 else { throw failureToOpen(path) }
+    do { try expectTrusted(descriptor, at: path) } catch {
       close(descriptor)
-      throw .failed(refusal(of: path))
+      throw error
     }
     return descriptor
   }
@@ -98,13 +90,30 @@ package enum PrivateFile {
     path.lastIndex(of: "/").map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
   }
 
-  private static func isOwn(_ descriptor: Int32, owners: [uid_t]) -> Bool {
-    var status = stat()
-    return fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-      && owners.contains(status.st_uid)
+  /// Throws unless an open file is a regular one that no stranger has planted.
+  ///
+  /// Its owner tells that only in a sticky directory such as `/tmp`. In any other, whoever can create a file can also replace
+  /// all others. Counter-example to requiring this user: a container restarts under another user ID, on a volume of its group.
+  private static func expectTrusted(_ descriptor: Int32, at path: String) throws(StoreError) {
+    var (file, directory) = (stat(), stat())
+    guard fstat(descriptor, &file) == 0, stat(folder(of: path), &directory) == 0 else {
+      throw .file(path, cannotBe: "examined")
+    }
+    guard file.st_mode & S_IFMT == S_IFREG else { throw refusal(ofLink: path) }
+    guard file.st_uid != geteuid(), file.st_uid != directory.st_uid else { return }
+    guard file.st_nlink == 1 else { throw refusal(ofLink: path) }
+    guard directory.st_mode & S_ISVTX != 0 else { return }
+    throw .failed(
+      "\(path) belongs to user \(file.st_uid), in a directory that is shared with others. If you trust that user, "
+        + "give its files there to user \(geteuid()) with chown; otherwise, choose another directory")
   }
 
-  private static func refusal(of path: String) -> String {
-    "\(path) is a link, is not a regular file, or belongs to another user: remove it, or choose another directory"
+  private static func failureToOpen(_ path: String) -> StoreError {
+    errno == ELOOP ? refusal(ofLink: path) : .file(path, cannotBe: "opened")
+  }
+
+  private static func refusal(ofLink path: String) -> StoreError {
+    .failed(
+      "\(path) is a link, or is not a regular file: put the file itself there, or choose another directory")
   }
 }

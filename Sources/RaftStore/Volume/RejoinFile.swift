@@ -28,7 +28,9 @@ package struct RejoinFile: Hashable, Sendable {
     }
     let words = text.split(whereSeparator: \.isWhitespace).map(String.init)
     guard words.count > 2, ["pending", "moved"].contains(words[0]), let node = NodeID(words[1]) else {
-      throw .corrupt("\(path) is damaged; remove it, and run raftnode site rejoin again")
+      throw .corrupt(
+        "\(path) is damaged: start this node with another, empty directory and with --join, and replace its former member"
+      )
     }
     (isPending, predecessor, addresses) = (words[0] == "pending", node, Array(words[2...]))
   }

@@ -38,8 +38,8 @@ extension SyncedWriteCount {
 
 /// The file `SYNCED` of a volume.
 final class SyncedWriteCountFile: SyncedWriteCount {
-  private let descriptor: Int32
-  private let path: String
+  let descriptor: Int32
+  let path: String
 
   /// Opens the file, or creates it.
   ///

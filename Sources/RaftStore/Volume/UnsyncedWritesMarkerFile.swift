@@ -19,9 +19,12 @@ package final class UnsyncedWritesMarkerFile: Sendable {
   ///   - folder: The directory.
   ///   - isSynced: Whether the node now syncs writes before it acknowledges them.
   ///   - boot: The machine's boot id.
-  /// - Throws: ``StoreError`` if the file cannot be written.
+  /// - Throws: ``StoreError`` if the file cannot be read or written.
   init(in folder: String, isSynced: Bool, boot: String = presentBoot()) throws(StoreError) {
     (self.folder, self.isSynced, self.boot) = (folder, isSynced, boot)
+    // Counter-example to taking it for absent: it belongs to the node's former user, and the loss goes unnoticed.
+    let path = self.path
+    guard Self.text(of: path) != nil || errno == ENOENT else { throw .file(path, cannotBe: "read") }
     if !hasLostWrites { try renew() }
   }
 

@@ -74,6 +74,7 @@ public enum Volume {
     try expectReadable(folder)
     let synced = try SyncedWriteCountFile(in: options.path)
     let volume = SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes)
+    volume.addStoredFiles()
     try volume.beginLog(synced)
     let log = try VolumeLog(in: volume, synced)
     // A volume whose state is a database gains nothing from a move.
@@ -90,6 +91,8 @@ public enum Volume {
       consensus: RocksBackend(log), data: data,
       states: states, isSynced: options.isSynced,
       synced: synced, unsynced: try UnsyncedWritesMarkerFile(in: options.path, isSynced: options.isSynced))
+    folder.neededFiles.add(synced.path, openAs: synced.descriptor)
+    store.neededFiles = folder.neededFiles
     store.conversion = options.conversionLevel.map { VolumeConversion(of: log, snapshots, at: $0) }
     return store
   }

@@ -11,6 +11,10 @@ package enum VolumeContents {
     ("data-", ""), ("machine-", ""), ("copy-", ""), ("cut-", ".jsonl"), ("aside-", ".snapshot"),
   ]
 
+  /// Returns whether an item belongs to the file system or to a tool, as `lost+found`, `.snapshot` and `.gitkeep` do. A directory
+  /// with only such items is empty, and a node neither reads nor removes them.
+  package static func isIgnored(_ name: String) -> Bool { name.hasPrefix(".") || name == "lost+found" }
+
   /// Returns whether an item belongs to the data of one incarnation of a node.
   package static func isData(_ name: String) -> Bool {
     let name = name.hasSuffix(".new") ? String(name.dropLast(4)) : name

@@ -21,6 +21,7 @@ package final class VolumeDirectory: @unchecked Sendable {
   private static let probe = "LOCK.link"
 
   let path: String
+  let neededFiles: NeededFiles
   /// The open lock file, which holds the lock.
   private let lock: Int32
   /// The format at the time of opening.
@@ -41,6 +42,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     makeLink: (String, String) -> Int32 = { link($0, $1) == 0 ? 0 : errno }
   ) throws(StoreError) {
     self.path = path
+    neededFiles = NeededFiles(in: path)
     try Self.makeDirectory(path)
     lock = try Self.takeLock(path)
     // If this throws, the lock is released along with this object.
@@ -51,6 +53,9 @@ package final class VolumeDirectory: @unchecked Sendable {
       try Self.writeMark(path, newFormat)
       format = newFormat
     }
+    neededFiles.add("\(path)/VOLUME")
+    // With another file of that name, a second process could enter the directory.
+    neededFiles.add("\(path)/LOCK", openAs: lock)
   }
 
   /// Locks a directory without changing anything in it.
@@ -58,6 +63,7 @@ package final class VolumeDirectory: @unchecked Sendable {
   /// - Throws: ``StoppedNodeDirectoryError`` if it is not a volume or is in use.
   init(reading path: String) throws(StoppedNodeDirectoryError) {
     self.path = path
+    neededFiles = NeededFiles(in: path)
     _ = try Self.format(reading: path)
     lock = try Self.takeLock(reading: path)
     // A node may have changed the format until the lock was taken.
@@ -182,6 +188,10 @@ package final class VolumeDirectory: @unchecked Sendable {
     let file = "\(path)/VOLUME"
     guard let text = try contents(of: file) else {
       if let name = try firstForeignName(in: path, besides: known) {
+        guard !isDirectory("\(path)/consensus") else {
+          throw .corrupt(
+            "\(path) holds the log of a node, but no file VOLUME: put it back, or replace this member")
+        }
         throw .failed(
           "\(path) contains '\(name)' but no file VOLUME, so it is not a raftnode data directory; use an empty one"
         )
@@ -216,7 +226,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     // What a node keeps when it moves its data aside is no sign of a wrong directory.
     guard access("\(path)/\(RejoinFile.name)", F_OK) != 0 else { return nil }
     return try names(in: path).first { name in
-      !["LOCK", "VOLUME.new", "SYNCED", "lost+found", download, probe].contains(name)
+      !["LOCK", "VOLUME.new", "SYNCED", download, probe].contains(name) && !VolumeContents.isIgnored(name)
         && !name.hasPrefix("members-of-") && !known.contains(name)
     }
   }

@@ -45,7 +45,7 @@ def snapshots(bench):
     ]:
         yield injected(
             bench, f"snapshots: {call} of {pattern} fails, {error}", f"{call}:{pattern}:1:{error}:0",
-            names=["snapshots"], large=24)
+            names=["snapshots"], large=24, may_survive=error in ("ENOSPC", "short"))
     for call, error in [("open", "EACCES"), ("read", "EIO")]:
         yield injected_at_start(
             bench, f"snapshots: {call} fails at the start, {error}", f"{call}:{CHUNKS}:1:{error}:0", names=[".chunks"])

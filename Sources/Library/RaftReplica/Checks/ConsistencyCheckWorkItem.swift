@@ -77,6 +77,8 @@ package enum ConsistencyCheckWorkItem: Sendable {
   package enum Outcome: Sendable {
     case digest(EntryID, Bytes)
     case copied(Snapshot)
+    /// The copy didn't fit on the disk.
+    case droppedCopy
     /// The chunk at an offset; nil if the store has lost the copy.
     case read(Snapshot, offset: UInt64, Bytes?)
     case done

@@ -176,6 +176,9 @@ final class DiskQueue: @unchecked Sendable {
           try applier.write(to: draft, configuration, reading: view)
         } then: { [self] written in
           guard !draft.isGivenUp else { return handler(.success(.gaveUpSnapshot(after: Int(draft.bytes)))) }
+          if case .failure(let error) = written, error.isDroppedSnapshot {
+            return handler(.success(.droppedSnapshot))
+          }
           use { store throws(StoreError) in
             let snapshot = try written.get()
             try store.save(snapshot, draft)
@@ -215,6 +218,9 @@ final class DiskQueue: @unchecked Sendable {
       }
     case .check(.copy(let state)):
       hold(reading: state.view, state.write) { held in
+        if case .failure(let failure) = held, failure.cause.isDroppedSnapshot {
+          return handler(.success(.checked(.droppedCopy)))
+        }
         handler(held.mapError(\.cause).map { .checked(.copied($0)) })
       }
     default: preconditionFailure("work that takes no time is not done beside everything else")

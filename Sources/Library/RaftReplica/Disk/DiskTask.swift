@@ -164,7 +164,12 @@ package enum DiskTask: ~Copyable, Sendable {
       try store.keep(snapshot, files)
       return .saved(snapshot)
     case .receive(let piece, let bytes):
-      return .received(piece, isSound: try store.receive(piece, bytes: bytes))
+      do throws(StoreError) {
+        return .received(piece, isSound: try store.receive(piece, bytes: bytes))
+      } catch {
+        guard error.isDroppedSnapshot else { throw error }
+        return .droppedReception(piece)
+      }
     case .discard(let fingerprint): try store.discardReceived(fingerprint: fingerprint)
     case .read(let message):
       guard case .installSnapshot(let piece) = message.body else { return .done }
@@ -208,6 +213,10 @@ package enum DiskResult: ~Copyable, Sendable {
   case saved(Snapshot)
   /// A snapshot didn't fit into memory, after so many bytes.
   case gaveUpSnapshot(after: Int)
+  /// A snapshot didn't fit on the disk, and its part was removed.
+  case droppedSnapshot
+  /// The same for the snapshot that a chunk belongs to.
+  case droppedReception(InstallSnapshot)
   /// The state's files were copied, as of an entry.
   case copied(SnapshotFolder, EntryID)
   /// The state is durable up to an index.

@@ -14,9 +14,12 @@ struct DiskTaskTracker: Sendable {
   var nextDiscardWarning = Ticks.zero
   /// Whether a snapshot is being taken.
   var isSaving = false
-  /// The snapshots that haven't fitted into memory.
+  /// The snapshots that haven't fitted into memory, or on the disk.
   var saving = SnapshotBackoff()
   var receiving = SnapshotBackoff()
+  /// Whether the disk had no room for the node's last snapshot, and for the last one that it has discarded while receiving it.
+  var lacksRoomToSave = false
+  var lacksRoomToReceive = false
   /// The last applied entry when a received one was last discarded.
   var appliedAtDiscard = LogIndex.zero
   /// The last entry that the snapshot is certain to reflect. The log must keep all entries after it.
@@ -74,6 +77,9 @@ struct DiskTaskTracker: Sendable {
 
   /// Whether a restart begins with ``newest``, and replays the log after it.
   var startsFromSnapshots: Bool { keepsLogBehindSnapshot && flushed == nil }
+
+  /// Whether the log grows until a dropped snapshot is made up for. The attempt has reset the counts that made it due.
+  var owesSnapshot: Bool { lacksRoomToSave && startsFromSnapshots }
 
   static var flushMilliseconds: Int { 10_000 }
   /// The time between two flushes that only shorten the log. It's longer while a large command arrives.

@@ -75,9 +75,7 @@ extension Driver {
   mutating func copyForLoan() -> DiskTask? {
     let fits = hasRoom(forCopies: 1)
     if fits, let state = frozenState() { return .work(.check(.copy(state))) }
-    let reason =
-      fits
-      ? "the source's own state is being replaced" : "the source's disk has no room for a copy of its data"
+    let reason = fits ? "the source's own state is being replaced" : RepairSource.lackOfRoom
     core.carryOut(core.lender.refuse(reason))
     return nil
   }

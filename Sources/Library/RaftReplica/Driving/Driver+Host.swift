@@ -135,7 +135,7 @@ extension Driver {
     let last = core.lastApplied.index
     let isWanted =
       core.options.isLogStore
-      ? core.snapshotPacing.isDueAtStop || core.disk.isSaving
+      ? core.snapshotPacing.isDueAtStop || core.disk.isSaving || core.disk.owesSnapshot
       : core.options.isCustomMachine && core.time.hasAppliedBatch
     guard isWanted, core.disk.startsFromSnapshots,
       !core.isWithdrawn, last > core.disk.newest?.last.index ?? .zero,

@@ -387,6 +387,8 @@ package struct Driver: Sendable {
     case .gaveUpSnapshot(let bytes):
       core.disk.didNotSave()
       core.didGiveUpSnapshot(after: bytes)
+    case .droppedSnapshot: core.didDropSnapshot()
+    case .droppedReception(let piece): core.didReceive(piece, isSound: false, lacksRoom: true)
     case .copied(let files, let last): core.didCopy(files, last)
     case .flushed(let state, let index):
       if core.machine.isBusy { core.machine.flushed.append(state) } else { state.didFlush() }

@@ -110,6 +110,7 @@ extension DriverCore {
     switch outcome {
     case .digest(let entry, let digest): carryOut(checks.didHash(entry, digest, in: situation))
     case .copied(let snapshot): carryOut(lender.didCopy(snapshot))
+    case .droppedCopy: carryOut(lender.refuse(RepairSource.lackOfRoom))
     case .read(let snapshot, let offset, let bytes): carryOut(lender.didRead(snapshot, at: offset, bytes))
     case .done: break
     }

@@ -16,7 +16,7 @@ extension DriverCore {
       base: node.baseIndex, applied: lastApplied.index, held: node.compactableIndex,
       snapshot: disk.newest?.last.index ?? .zero,
       flushed: disk.flushed, backedUp: compactor.backedUp)
-    if situation != disk.plannedIn || node.wantsSnapshot || hasSpaceToReturn {
+    if situation != disk.plannedIn || node.wantsSnapshot || hasSpaceToReturn || disk.owesSnapshot {
       disk.plannedIn = situation
       planSnapshot()
       planFlush()
@@ -91,16 +91,17 @@ extension DriverCore {
     disk.flushed = max(disk.flushed ?? .zero, index)
   }
 
-  mutating func didReceive(_ piece: InstallSnapshot, isSound: Bool) {
+  mutating func didReceive(_ piece: InstallSnapshot, isSound: Bool, lacksRoom: Bool = false) {
     guard disk.endReception() else { return }
     if let actions = repair.didStore(piece, isSound: isSound, in: situation) { return carryOut(actions) }
     if isSound {
       node.didStoreChunk(fingerprint: piece.fingerprint, through: piece.end, into: &outputs)
     } else {
       node.didFailToStore(fingerprint: piece.fingerprint, into: &outputs)
+      disk.lacksRoomToReceive = lacksRoom
       warnOfDiscardedSnapshot(at: piece)
-      // A shorter part always fits, so it was damaged.
-      guard disk.flushed == nil, piece.offset >= 1 << 20 else { return }
+      // A shorter part always fits into memory, so it was damaged.
+      guard lacksRoom || disk.flushed == nil && piece.offset >= 1 << 20 else { return }
       disk.appliedAtDiscard = lastApplied.index
       disk.receiving.didFail(
         at: now.ticks, tickMilliseconds: options.tickMilliseconds, dataBytes: machine.dataBytes,
@@ -113,7 +114,10 @@ extension DriverCore {
     guard piece.offset > 0, now.ticks >= disk.nextDiscardWarning else { return }
     disk.nextDiscardWarning = deadline(in: 60_000)
     let cause =
-      disk.flushed == nil ? "this node has too little free memory for it, or it is damaged" : "it is damaged"
+      disk.lacksRoomToReceive
+      ? "this node's disk has no room for it"
+      : disk.flushed == nil
+        ? "this node has too little free memory for it, or it is damaged" : "it is damaged"
     effects.notify(
       .warning,
       "discarded the leader's snapshot after \(piece.offset) of \(piece.bytes) bytes, and requested it again: \(cause)"
@@ -127,6 +131,7 @@ extension DriverCore {
 
   private mutating func offer(_ snapshot: Snapshot) {
     (disk.newest, disk.isNewestOutdated) = (snapshot, false)
+    if exchange(&disk.lacksRoomToSave, with: false) { disk.saving = SnapshotBackoff() }
     node.didTakeSnapshot(snapshot, into: &outputs)
     disk.waiting.append(
       .retain(fingerprints: [snapshot.fingerprint] + node.snapshotsInUse.map(\.fingerprint)))
@@ -229,7 +234,7 @@ extension DriverCore {
     let last = disk.newest?.last.index ?? .zero
     guard node.appliedIndex > last, lastApplied.index == node.appliedIndex else { return false }
     if node.wantsSnapshot, !isWithdrawn { return true }
-    return disk.startsFromSnapshots && isPeriodicSnapshotDue()
+    return disk.owesSnapshot || disk.startsFromSnapshots && isPeriodicSnapshotDue()
   }
 
   /// Flushes the state if the log has grown enough since the last flush, because that part must be reapplied

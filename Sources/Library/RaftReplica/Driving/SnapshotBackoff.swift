@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The failed attempts of an in-memory node to take or to receive a snapshot that doesn't fit into its memory. Without growing
+/// The failed attempts of a node to take or to receive a snapshot that doesn't fit into its memory, or on its disk. Without growing
 /// pauses between them, an idle leader would scan or send all of its data every second.
 struct SnapshotBackoff: Sendable {
   /// The longest pause, and the time after which a failure is forgotten, in milliseconds.
@@ -48,15 +48,49 @@ extension DriverCore {
     )
   }
 
+  /// Handles a snapshot of this node that didn't fit on its disk. The log still has all that it would have replaced.
+  mutating func didDropSnapshot() {
+    disk.didNotSave()
+    disk.saving.didFail(
+      at: now.ticks, tickMilliseconds: options.tickMilliseconds, dataBytes: machine.dataBytes, fittingBytes: 0
+    )
+    guard !exchange(&disk.lacksRoomToSave, with: true) else { return }
+    effects.notify(
+      .warning,
+      "the disk has no room for a snapshot: dropped it, and serving while the log fits; see raftnode status")
+  }
+
   /// Returns whether a message is a chunk that comes too soon after a discarded snapshot. The leader sends it again.
   mutating func isTooSoon(_ message: Message) -> Bool {
     guard case .installSnapshot = message.body else { return false }
     return !disk.receiving.allowsAttempt(at: now.ticks, dataBytes: machine.dataBytes)
   }
 
-  /// Returns the problems of the members that get no snapshot. One failure may be due to a passing command.
+  private func problemOfRoom(_ what: String) -> Problem {
+    Problem(
+      .snapshotFailing, at: address, "\(address) \(what)",
+      advice:
+        "Free space on the disk of its --volume, outside of that directory, or enlarge that disk, or delete some data. "
+        + "The node tries again by itself.")
+  }
+
+  /// The problem of a node whose last snapshot was dropped, while it needs one.
+  private var problemOfDroppedSnapshot: Problem? {
+    if disk.owesSnapshot, lastApplied.index > disk.newest?.last.index ?? .zero {
+      return problemOfRoom(
+        "has no room on its disk for a snapshot. It serves, but its log grows, and it stops when that fills the disk."
+      )
+    }
+    guard node.wantsSnapshot, disk.saving.failures(at: now.ticks) > 0 else { return nil }
+    return problemOfRoom("has no room on its disk for the snapshot that a member needs to catch up.")
+  }
+
+  /// Returns the problems of snapshots that don't fit. One lack of memory may be due to a passing command.
   func problemsOfSnapshots(in status: NodeStatus) -> [Problem] {
     if disk.receiving.failures(at: now.ticks) > 1, lastApplied.index == disk.appliedAtDiscard {
+      if disk.lacksRoomToReceive {
+        return [problemOfRoom("cannot catch up, because its disk has no room for the leader's snapshot.")]
+      }
       return [
         Problem(
           .snapshotFailing, at: address,
@@ -66,6 +100,7 @@ extension DriverCore {
         )
       ]
     }
+    if disk.lacksRoomToSave { return problemOfDroppedSnapshot.map { [$0] } ?? [] }
     let excessBytes = disk.saving.excessBytes(of: machine.dataBytes)
     guard disk.saving.failures(at: now.ticks) > 1, excessBytes > 0 else { return [] }
     let excess = TextFormatting.bytes(UInt64(max(excessBytes, 1_000_000) + 999_999))

@@ -23,7 +23,8 @@ struct ClusterNameFile {
       let own = name.map { "the cluster name '\($0)'" } ?? "no cluster name"
       throw .failed(
         "the directory \(folder) belongs to the cluster '\(stored)', and this node has \(own). "
-          + "Give it that name, or another directory; or, to rename the cluster, remove \(path)")
+          + "Give it that name, or another directory; or, to rename the cluster, write the new name into \(path)"
+      )
     }
     if name != stored { try PrivateFile.replace(path, with: (name ?? "") + "\n") }
   }

@@ -83,6 +83,7 @@ final class ExportedSnapshotRegistry: @unchecked Sendable {
     case .failure(.machine(let error)):
       notices.send(CheckNotice(kind: .backupFailed, description: "the state cannot be copied: \(error)"))
       handler(.failure(.notExecuted(.unreadable)))
+    case .failure(.store(let error)) where error.isDroppedSnapshot: handler(.failure(.notExecuted(.diskFull)))
     case .failure(.store(let error)):
       handler(.failure(.notExecuted(.stopping)))
       whenStoreFails(error)

@@ -18,14 +18,16 @@ struct MachineSchemaFile {
   init?(in store: ReplicaStore, for outline: MachineSchema?, keepsState: Bool) throws(StoreError) {
     guard case .durable(let volume) = store else { return nil }
     let path = "\(volume.path)/MACHINE"
-    let stored = FileSystemCalls.text(of: path, upTo: MachineSchema.bytesMax + 1).flatMap {
-      MachineSchema($0)
-    }
+    let text = FileSystemCalls.text(of: path, upTo: MachineSchema.bytesMax + 1)
+    guard text != nil || errno == ENOENT || errno == ENOTDIR else { throw .file(path, cannotBe: "read") }
+    let stored = text.flatMap { MachineSchema($0) }
     if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
+      let takeover = outline.map {
+        "; or, if this state machine is meant to read that data, make this the line in \(path): \($0.text)"
+      }
       throw .failed(
         "the directory \(volume.path) belongs to the state machine \(stored), and this "
-          + "program runs \(outline?.description ?? "another"). Choose another directory; "
-          + "or, if this state machine is meant to read that data, remove \(path)")
+          + "program runs \(outline?.description ?? "another"). Choose another directory\(takeover ?? "")")
     }
     guard let outline else { return nil }
     if let conflict = stored.flatMap({ outline.tableConflict(with: $0) }) { throw .failed(conflict) }

@@ -90,6 +90,7 @@ extension ReplicaHost {
     membership.stop()
     heartbeats.stop()
     space.stop()
+    filesMonitor.stop()
     snapshots.stop()
     machineRunner.stop()
     noticeReadiness()

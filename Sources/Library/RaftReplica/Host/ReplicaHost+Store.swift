@@ -28,6 +28,7 @@ extension ReplicaHost {
   /// Resumes where the node stopped, if it was a member of a cluster.
   func resume<Machine>(_ opened: OpenedStore<Machine>, since start: UInt64) {
     loop.preconditionOnLoop()
+    watchFiles(of: opened.store)
     let recovered = opened.recovered.map {
       FirstTermAfterRecovery.raising($0, of: identity.node, at: loop.wallMilliseconds)
     }
@@ -46,6 +47,16 @@ extension ReplicaHost {
     forks.resume()
     withCluster { $0.resumed(from: recovered) }
     scheduleFlush()
+  }
+
+  /// Stops the replica as soon as a restart wouldn't find its files.
+  private func watchFiles(of store: any LogStore & SnapshotStore) {
+    guard loop.world == nil, let files = (store as? DurableStore<RocksBackend>)?.neededFiles else { return }
+    filesMonitor.watch(files) { [weak self, loop] loss in
+      loop.async { [weak self] in
+        if let self, !isStopped { fail(loss) }
+      }
+    }
   }
 
   /// Reports the progress once a second, and then the completion.

@@ -39,6 +39,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   private(set) var driversEnded = 0
   let shutdown = ReplicaShutdown()
   let space: DiskSpaceMonitor
+  let filesMonitor = NeededFilesMonitor()
   let memory: ReplicaMemoryAccount
   var dataPolicy = ReportedMaxmemorySettings()
   var isTestingBackups = false

@@ -150,7 +150,9 @@ extension ReplicaStore {
       }
     }
     guard let result = box.open() else { preconditionFailure("only this call opens the box") }
-    return try result.get()
+    do { return try result.get() } catch let error as StoreError {
+      throw directoryPath.map(error.namingOwner(in:)) ?? error
+    }
   }
 }
 

@@ -27,7 +27,7 @@ final class SnapshotExporter {
     else {
       return handler(.failure(.notExecuted(shutdown.hasBegun ? .stopping : .notReady)))
     }
-    // A copy that doesn't fit would stop the node.
+    // A copy stays until it is read, so it must leave room for the log and the node's own snapshots.
     guard context.withDriver({ $0.hasRoom(forCopies: 1) }) ?? true else {
       return handler(.failure(.notExecuted(.diskFull)))
     }

@@ -13,7 +13,10 @@ struct DirectoryUsage {
   init(at path: String, space: (String) -> VolumeSpace? = { VolumeSpace(at: $0) }) {
     let before = space(path)
     // Data that was moved aside leaves no room for new data.
-    bytes = FileSystemCalls.sizes(in: path, depth: 4) { !$0.hasPrefix(RejoinFile.asidePrefix) }?.bytes ?? 0
+    let sizes = FileSystemCalls.sizes(in: path, depth: 4) {
+      !$0.hasPrefix(RejoinFile.asidePrefix) && !VolumeContents.isIgnored($0)
+    }
+    bytes = sizes?.bytes ?? 0
     self.space = [before, space(path)].compactMap { $0 }.min { $0.freeBytes < $1.freeBytes }
   }
 }

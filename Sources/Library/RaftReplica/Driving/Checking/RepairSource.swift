@@ -14,6 +14,8 @@ struct RepairSource: Sendable {
     var deadline: Ticks
   }
 
+  static var lackOfRoom: String { "the source's disk has no room for a copy of its data" }
+
   private(set) var loan: OutgoingRepairSnapshot?
   let chunkBytes: UInt64
 
