@@ -64,6 +64,7 @@ struct JSONPathTests {
       (#"[^\w[:space:]-]"#, "a -_", false), ("(?m)^b$", "a\nb", true), ("a.b", "a\nb", false),
       ("(a*)*b", "aaa", false),
       (#"^\x{e9}\.[]a]$"#, "é.]", true),
+      ("(?i)^[x-zb-da-c]+$", "aDzY", true), ("[x-zb-da-c]", "ew{", false),
     ])
   func expressions(pattern: String, text: String, isFound: Bool) throws {
     var work = JSONWork()

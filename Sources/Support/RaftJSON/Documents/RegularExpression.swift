@@ -8,10 +8,29 @@ struct RegularExpression: Sendable {
 
   typealias Characters = [ClosedRange<UInt32>]
 
+  /// The characters that one instruction takes.
+  ///
+  /// A step is charged only after all instructions have seen a character, and not at all if it finds the match. So the time for
+  /// a class must not grow with its length.
+  struct CharacterClass: Sendable {
+    /// In ascending order, and without overlaps.
+    let ranges: Characters
+    /// The number of its ranges as they were written, on which the charge depends.
+    let writtenCount: Int
+
+    func contains(_ scalar: UInt32) -> Bool {
+      var (low, high) = (0, ranges.count)
+      while low < high {
+        let middle = (low + high) / 2
+        if ranges[middle].upperBound < scalar { low = middle + 1 } else { high = middle }
+      }
+      return low < ranges.count && ranges[low].lowerBound <= scalar
+    }
+  }
+
   /// Jumps are relative, so that a repetition can copy its instructions.
   enum Instruction: Sendable {
-    /// Takes a character that is in one of the ranges.
-    case take(Characters)
+    case take(CharacterClass)
     /// Goes on both with the next instruction and at a distance.
     case fork(Int)
     case jump(Int)
@@ -48,9 +67,9 @@ struct RegularExpression: Sendable {
         steps += 1
         guard exchange(&visits[place], with: number) != number else { continue }
         switch program[place] {
-        case .take(let ranges):
-          steps += ranges.count / 8
-          if let next, ranges.contains(where: { $0.contains(next) }) { advanced.append(place + 1) }
+        case .take(let characters):
+          steps += characters.writtenCount / 8
+          if let next, characters.contains(next) { advanced.append(place + 1) }
         case .fork(let distance):
           waiting.append(place + 1)
           waiting.append(place + distance)

@@ -4,6 +4,7 @@ import RaftCore
 struct RegularExpressionParser {
   typealias Program = [RegularExpression.Instruction]
   private typealias Characters = RegularExpression.Characters
+  private typealias CharacterClass = RegularExpression.CharacterClass
 
   private var rest: ArraySlice<Unicode.Scalar>
   /// The letters of the flags that are on.
@@ -110,13 +111,15 @@ struct RegularExpressionParser {
     if take("\\B") { return [.check(.noBoundary)] }
     if take("^") { return [.check(flags.contains("m") ? .lineStart : .start)] }
     if take("$") { return [.check(flags.contains("m") ? .lineEnd : .end)] }
-    if take(".") { return [.take(Self.complement(of: flags.contains("s") ? [] : [10...10]))] }
+    if take(".") {
+      return [.take(Self.characterClass(of: Self.complement(of: flags.contains("s") ? [] : [10...10])))]
+    }
     if take("(") { return try group() }
     if take("[") { return [.take(try bracketed())] }
     guard !"*+?{".unicodeScalars.contains(rest.first ?? " ") else {
       throw invalid("there is nothing to repeat")
     }
-    return [.take(try escapedClass() ?? folded([try character()].map { $0...$0 }))]
+    return [.take(Self.characterClass(of: try escapedClass() ?? folded([try character()].map { $0...$0 })))]
   }
 
   private mutating func group() throws -> Program {
@@ -144,26 +147,37 @@ struct RegularExpressionParser {
 
   // MARK: - Characters
 
-  private mutating func bracketed() throws -> Characters {
+  private mutating func bracketed() throws -> CharacterClass {
     let isNegated = take("^")
-    var ranges = Characters()
+    var (ranges, writtenCount, mergedCount) = (Characters(), 0, 0)
     repeat {
-      if take("[:") {
-        let (isOpposite, name) = (take("^"), take { $0 != ":" })
-        guard take(":]"), let named = Self.named(name) else { throw invalid("it names an unknown class") }
-        ranges += isOpposite ? Self.complement(of: named) : named
-      } else if take("[") || take("&&") || take("--") || take("~~") {
-        throw invalid("classes can't be nested or combined")
-      } else if let named = escapedClass() {
-        ranges += named
-      } else {
-        let first = try character()
-        let last = !rest.starts(with: "-]".unicodeScalars) && take("-") ? try character() : first
-        guard first <= last else { throw invalid("a range ends before it starts") }
-        ranges.append(first...last)
+      let part = folded(try partOfClass())
+      ranges += part
+      writtenCount += part.count
+      // Otherwise, the ranges could take fifty times the memory of the pattern.
+      if ranges.count > 2 * mergedCount + 256 {
+        ranges = Self.merged(ranges)
+        mergedCount = ranges.count
       }
     } while !take("]")
-    return isNegated ? Self.complement(of: folded(ranges)) : folded(ranges)
+    guard !isNegated else { return Self.characterClass(of: Self.complement(of: ranges)) }
+    return CharacterClass(ranges: Self.merged(ranges), writtenCount: writtenCount)
+  }
+
+  private mutating func partOfClass() throws -> Characters {
+    if take("[:") {
+      let (isOpposite, name) = (take("^"), take { $0 != ":" })
+      guard take(":]"), let named = Self.named(name) else { throw invalid("it names an unknown class") }
+      return isOpposite ? Self.complement(of: named) : named
+    }
+    if take("[") || take("&&") || take("--") || take("~~") {
+      throw invalid("classes can't be nested or combined")
+    }
+    if let named = escapedClass() { return named }
+    let first = try character()
+    let last = !rest.starts(with: "-]".unicodeScalars) && take("-") ? try character() : first
+    guard first <= last else { throw invalid("a range ends before it starts") }
+    return [first...last]
   }
 
   private mutating func escapedClass() -> Characters? {
@@ -216,6 +230,15 @@ struct RegularExpressionParser {
   private static func named(_ name: String) -> Characters? {
     guard let bounds = classes[name]?.unicodeScalars.map(\.value) else { return nil }
     return stride(from: 0, to: bounds.count, by: 2).map { bounds[$0]...bounds[$0 + 1] }
+  }
+
+  private static func characterClass(of ranges: Characters) -> CharacterClass {
+    CharacterClass(ranges: merged(ranges), writtenCount: ranges.count)
+  }
+
+  /// Returns the same characters in ascending order, and without overlaps.
+  private static func merged(_ ranges: Characters) -> Characters {
+    ranges.count == 1 ? ranges : complement(of: complement(of: ranges))
   }
 
   private static func complement(of ranges: Characters) -> Characters {
