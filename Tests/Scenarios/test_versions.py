@@ -6,7 +6,7 @@ import pty
 import subprocess
 
 import pytest
-from harness.cluster import Cluster
+from harness.cluster import Cluster, eventually
 from harness.shell import Shell
 
 
@@ -115,3 +115,34 @@ def test_a_reset_takes_settings_that_the_namespace_lacks(single):
     _, shell = single
     shell.run("raftnode config set work-limit 1s -n app; raftnode config reset -n app")
     shell.run("raftnode config reset keep-versions -n app")
+
+
+@pytest.mark.parametrize("protocol", ["redis", "json"])
+def test_renewals_do_not_grow_a_full_cluster(single, protocol):
+    node, shell = single
+    value = "x" * 2_000
+    shell.run("raftnode config set keep-versions 1000 --namespace default")
+    with node.redis() as redis, node.json() as client:
+
+        def renew():
+            if protocol == "redis":
+                assert redis.insist("EXPIRE", "session", 900).text == b"1"
+            else:
+                client.insist({"type": "put", "key": "session", "value": value, "if_value": value, "ttl": 900})
+
+        def count():
+            return len(client.insist({"type": "history", "key": "session"})["data"])
+
+        def renewal_adds_a_version():
+            before = count()
+            renew()
+            return count() > before
+
+        redis.insist("SET", "session", value, "EX", 900)
+        assert renewal_adds_a_version()
+        shell.run("raftnode config set maxmemory 1000")
+        assert redis.call("SET", "other", 1).is_error
+        eventually("versions stop growing", lambda: not renewal_adds_a_version())
+        assert not any(renewal_adds_a_version() for _ in range(10)) and count() < 1000
+        shell.run("raftnode config set maxmemory 0")
+        eventually("versions grow again", renewal_adds_a_version)

@@ -63,6 +63,8 @@ package struct JSONParser: Sendable {
   /// The expected closing brackets, outermost first.
   private var closings: Bytes = []
   private var members: [JSONDocument.Member] = []
+  /// Whether to list them for ``takeDocument()``. The list can take ten times the memory of the text.
+  private var listsMembers = true
   /// The parts of the previous document, if it was small. Unless it is still in use, their memory serves the next one.
   private var formerText: Bytes = []
   private var formerMembers: [JSONDocument.Member] = []
@@ -85,6 +87,12 @@ package struct JSONParser: Sendable {
 
   /// Creates a parser at the start of a text.
   package init(limits: JSONLimits = JSONLimits()) { self.limits = limits }
+
+  /// Creates a parser that only checks a text of any length, and copies it into ``text``.
+  init(nestingMax: Int) {
+    limits = JSONLimits(bytesMax: .max, nestingMax: nestingMax, membersMax: .max)
+    listsMembers = false
+  }
 
   /// Whether the text has ended. A top-level number ends only with the byte after it, or with ``finish()``.
   package var isComplete: Bool { state == .complete }
@@ -138,7 +146,7 @@ package struct JSONParser: Sendable {
 
   /// Whether `text` is a single JSON text, of any length.
   package static func accepts(_ text: Bytes) -> Bool {
-    var parser = JSONParser(limits: JSONLimits(bytesMax: .max, nestingMax: .max, membersMax: .max))
+    var parser = JSONParser(nestingMax: .max)
     do throws(JSONError) {
       guard try parser.parse(text) == text.count else { return false }
       try parser.finish()
@@ -256,7 +264,7 @@ package struct JSONParser: Sendable {
 
   private mutating func endValue() {
     state = closings.isEmpty ? .complete : .separator
-    guard closings.count == 1, closings[0] == UInt8(ascii: "}") else { return }
+    guard closings.count == 1, closings[0] == UInt8(ascii: "}"), listsMembers else { return }
     if members.isEmpty { members.reserveCapacity(Self.membersExpected) }
     members.append(JSONDocument.Member(name: memberName, value: memberValueStart..<length))
   }

@@ -262,6 +262,47 @@ struct VersionTests {
     #expect(operation.call.inWords?.words == ["revert", "--to", "7", "--prefix", "a"].map { Bytes($0.utf8) })
   }
 
+  @Test("at a full cluster, they take the room of their key's oldest")
+  func fullCluster() throws {
+    let long = String(repeating: "x", count: 300)
+    var log = MachineLog.keeping(20, after: ["@other SET k \(long)"])
+    log.runEach(
+      "SET k 1 EX 9", "SET k 2 EX 9", "SET k 3 EX 9", "SET long \(long)", "SET short 1", "SET once 1")
+    let full = KeyValueCommand.run([InternalOperationCall.limitVersions(.exhausted).call])
+    #expect(KeyValueMachine.level(of: full) == 13)
+    log.apply(full)
+    log = try log.restored()
+    log.run("EXPIRE k 8")
+    #expect(try log.versions(of: "k") == ["set 2", "set 3", "expire 3"])
+    log.runEach("DEL k", "DEL once")
+    #expect(try log.versions(of: "k") == ["set 3", "expire 3", "del -"])
+    #expect(try log.versions(of: "once") == ["set 1", "del -"])
+    for target in ["short", "new"] {
+      let before = log.now
+      log.run("RENAME \(target == "short" ? "long" : "short") \(target)")
+      #expect(try log.versions(of: target) == [" " + long])
+      #expect(try log.answer(to: .read, target, at: before).refusal == .notKept)
+    }
+    // Its node has found room for this write.
+    log.run("SET once \(long)")
+    #expect(try log.versions(of: "once") == ["set 1", "del -", "set " + long])
+    log.configure("other", "keep-versions=20")
+    log.settle()
+    #expect(log.record("other")?.usage.versionBytes == 0)
+    try NamespaceRecount.check(log.machine)
+  }
+
+  @Test(
+    "they grow in the reserved room of a namespace", arguments: [("maxmemory=", 1), ("maxmemory=1mb", 2)])
+  func reservedRoom(limit: String, count: Int) throws {
+    var log = MachineLog.keeping(20)
+    log.configure("default", limit)
+    log.run("SET k 1")
+    log.apply(.run([InternalOperationCall.limitVersions(.reserved).call]))
+    log.run("EXPIRE k 9")
+    #expect(try log.versions(of: "k").count == count)
+  }
+
   @Test("a log below level 12 has neither the setting nor the operations")
   func level() {
     var log = MachineLog()

@@ -112,6 +112,12 @@ final class Evictor: @unchecked Sendable {
   /// Whether the data is too large, and only garbage can make room.
   var needsReclaiming: Bool { isOverLimit && !makesRoom && summary?.hasGarbage == true }
 
+  /// The namespaces whose versions may grow on this node. They are those in which a write that adds data neither fails nor waits.
+  var versionRoom: VersionRoom {
+    guard isOverLimit, !makesRoom || isFarOver else { return .free }
+    return sparesLimited ? .reserved : .exhausted
+  }
+
   /// Whether keys have to be evicted, and can be.
   func hasWork(on replica: KeyValueReplica) -> Bool {
     mayEvict && !isStuck && excess != nil || fullNamespaces(on: replica).contains(where: \.evicts)

@@ -10,7 +10,7 @@ import RaftTransport
 /// is removed within some tens of milliseconds of its expiry. A linearizable read that comes sooner proposes its own tick.
 ///
 /// On every node, it also evicts keys while the data is too large, if a `maxmemory-policy` allows it. And it
-/// keeps commands within the memory of the members.
+/// keeps commands within the memory of the members, and versions within the limit on the data.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 package final class ExpiryClock: @unchecked Sendable {
@@ -23,6 +23,7 @@ package final class ExpiryClock: @unchecked Sendable {
   private var task: ThrottledTask?
   /// Whether a read of the clock or a tick is under way.
   private var isBusy = false
+  private var isLimitingVersions = false
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
   private let evictor = Evictor(guardsNamespaces: true)
@@ -44,6 +45,19 @@ package final class ExpiryClock: @unchecked Sendable {
     }
   }
 
+  /// Tells the state machine if the ``VersionRoom`` has changed.
+  private func limitVersions(on replica: KeyValueReplica) {
+    guard !isLimitingVersions, let summary = replica.shortcuts as? KeyValueFastPaths, summary.isAvailable
+    else { return }
+    let room = summary.keepsVersions ? evictor.versionRoom : .free
+    guard room != summary.versionRoom, replica.committedLevel >= VersionRoom.level else { return }
+    isLimitingVersions = true
+    replica.propose(.run([InternalOperationCall.limitVersions(room).call]), within: nil) { [weak self] _ in
+      self?.isLimitingVersions = false
+      self?.task?.runSoon()
+    }
+  }
+
   private func look() {
     guard let replica else { return }
     evictor.refresh()
@@ -55,6 +69,7 @@ package final class ExpiryClock: @unchecked Sendable {
     // An eviction that fails or waits changes nothing, so nothing else would start the next one.
     if evictor.hasWork(on: replica) { task?.runSoon() }
     guard replica.isLeader else { return }
+    limitVersions(on: replica)
     let (loop, begin) = (replica.loop, replica.loop.milliseconds)
     guard !isBusy, begin >= nextRead, !replica.isMachineBusy else { return task?.run(by: nextRead) ?? () }
     isBusy = true

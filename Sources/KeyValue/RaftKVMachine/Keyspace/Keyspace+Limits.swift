@@ -9,6 +9,7 @@ extension Keyspace {
     namespaces = NamespaceTable(in: backend, inheriting: StoredSettings.read(from: backend))
     expiries.mayBeStale = backend.size(of: ExpiryIndexCleanupCursor.key) != nil
     garbage.refresh(from: backend)
+    versionRoom = VersionRoom(in: backend)
     loadClaims()
   }
 
@@ -45,7 +46,7 @@ extension Keyspace {
   /// Returns whether a namespace rejects the commands that add data. While it has garbage, they run, and work that off.
   func isFull(_ namespace: Bytes) -> Bool { lacksReservedRoom(namespace) || isBeyondLimit(namespace) }
 
-  private func lacksReservedRoom(_ namespace: Bytes) -> Bool {
+  func lacksReservedRoom(_ namespace: Bytes) -> Bool {
     hasOnlyReservedRoom && !namespaces.summary.directory.hasLimit(namespace)
   }
 

@@ -12,6 +12,16 @@ extension Keyspace {
     return earliest
   }
 
+  /// Returns whether the cluster is too full for more versions of a namespace.
+  func lacksVersionRoom(at slot: Int) -> Bool {
+    versionRoom == .exhausted || versionRoom == .reserved && namespaces.records[slot].settings.bytesMax == nil
+  }
+
+  mutating func store(versionRoom room: VersionRoom) {
+    versionRoom = room
+    backend.put(number: UInt64(room.rawValue), for: StoredSettings.versionRoomKey)
+  }
+
   mutating func count(versionBytes change: Int, at slot: Int) {
     counts.change(bytes: change)
     namespaces.count(versionBytes: change, at: slot)

@@ -48,6 +48,7 @@ package struct Keyspace: Sendable {
   var activity = NamespaceEventCounters()
   var notableActions = CommandAuditNotes()
   var recorder = VersionRecorder()
+  var versionRoom = VersionRoom.free
   var replyArrays = ReplyBufferPool()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.

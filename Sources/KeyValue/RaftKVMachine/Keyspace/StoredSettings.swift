@@ -9,6 +9,8 @@ enum StoredSettings {
   static let commandMemoryKey = StoredTable.settings.prefix + [0xFE]
   static let createdKey = StoredTable.settings.prefix + [0xFD]
   static let grownKey = StoredTable.settings.prefix + [0xFB]
+  /// The key of the ``VersionRoom``.
+  static let versionRoomKey = StoredTable.settings.prefix + [0xFA]
   /// The keys of the record of provision files, of the ``NamespaceClaims``, and of the namespaces that have lost their owners. Only
   /// these aren't numbers.
   static let provisionKey = StoredTable.settings.prefix + [0xF0]
@@ -31,7 +33,7 @@ enum StoredSettings {
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
     if key == provisionKey { return true }
     if key == claimsKey { return (try? NamespaceClaims(decoding: value)) != nil }
-    if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key)
+    if [evictionKey, commandMemoryKey, createdKey, grownKey, versionRoomKey].contains(key)
       || OutageProtectedRenewableKeys.isRecord(key)
     {
       return value.count == 8

@@ -6,7 +6,7 @@ import RaftStateMachine
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
 /// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory, 12 configure, 13 evict from namespaces, 14 namespace victims,
-/// 15 counted, 20 store provision, 21 provision, 22 namespace), and the fields of that kind, with integers little-endian. Kind 6 is a ``PackedCallBatch``,
+/// 15 counted, 20 store provision, 21 provision, 22 namespace, 24 limit versions), and the fields of that kind, with integers little-endian. Kind 6 is a ``PackedCallBatch``,
 /// kind 8 is ``KeyValueCall/transaction(of:)``, and kind 23 is a ``VersionOperation``.
 package enum InternalOperationCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
@@ -45,6 +45,8 @@ package enum InternalOperationCall: Hashable, Sendable {
   case provision
   /// Shows, changes or removes what a namespace owns, with the fields of the operation. It needs feature level 11.
   indirect case namespace(NamespaceOperation)
+  /// Says whose versions may grow (1 byte). It needs feature level 13.
+  case limitVersions(VersionRoom)
 
   /// The reply to a query for victims whose search continues with the next such query.
   package static var undecided: Reply { .integer(1) }
@@ -55,6 +57,7 @@ package enum InternalOperationCall: Hashable, Sendable {
   private static var namespaceKinds: ClosedRange<UInt8> { 12...15 }
   private static var provisionKinds: ClosedRange<UInt8> { 20...21 }
   private static var ownedKind: UInt8 { 22 }
+  private static var versionRoomKind: UInt8 { 24 }
 
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
@@ -77,6 +80,7 @@ package enum InternalOperationCall: Hashable, Sendable {
     if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }
     if provisionKinds.contains(kind) { return ReplicatedProvisionState.level }
     if kind == ownedKind { return FeatureLevel.ofOwners }
+    if kind == versionRoomKind { return VersionRoom.level }
     let least = kind == startKind ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
     guard kind == 2 || kind == startKind else { return least }
     return switch Self(call) {
@@ -146,6 +150,7 @@ package enum InternalOperationCall: Hashable, Sendable {
     case .namespace(let operation):
       writer.write(Self.ownedKind)
       operation.encode(into: &writer)
+    case .limitVersions(let room): writer.writeRaw([Self.versionRoomKind, room.rawValue])
     }
     return writer.bytes
   }
@@ -195,6 +200,7 @@ package enum InternalOperationCall: Hashable, Sendable {
     case 20: return .storeProvision(try ReplicatedProvisionState(from: &reader))
     case 21: return .provision
     case ownedKind: return .namespace(try NamespaceOperation(from: &reader))
+    case versionRoomKind: return VersionRoom(rawValue: try reader.readUInt8()).map { .limitVersions($0) }
     default: return nil
     }
   }

@@ -36,6 +36,9 @@ extension KeyValueMachine {
     case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
       memory.limitCommands(to: bytes, in: &keyspace.backend)
       return .done
+    case .reserved(.limitVersions(let room)) where keyspace.rules.boundsVersions:
+      keyspace.store(versionRoom: room)
+      return .done
     case .reserved(.storeProvision(let record))
     where keyspace.rules.recordsProvisioning && userPermissions == nil:
       return store(record)

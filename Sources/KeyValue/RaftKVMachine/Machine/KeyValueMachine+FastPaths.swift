@@ -27,6 +27,9 @@ package final class KeyValueFastPaths: MachineFastPaths {
   package private(set) var room = ReservedRoom()
   /// Whether any limit may reserve room, which each write asks.
   package private(set) var hasLimits = false
+  /// Whether any namespace keeps versions, and whose may grow.
+  package private(set) var keepsVersions = false
+  package private(set) var versionRoom = VersionRoom.free
   package private(set) var claims = NamespaceClaims()
   /// Whether those close any namespace, or did so before. It spares each write a comparison.
   package private(set) var hadClaims = false
@@ -69,6 +72,7 @@ package final class KeyValueFastPaths: MachineFastPaths {
     }
     room = machine.keyspace.reservedRoom
     hasLimits = room.limitBytes > 0
+    (keepsVersions, versionRoom) = (machine.keyspace.namespaces.keepsVersions, machine.keyspace.versionRoom)
     if hadClaims || machine.keyspace.hasClaims { (claims, hadClaims) = (machine.keyspace.claims, true) }
     if !hasTenants, machine.keyspace.namespaces.isShared { beginTurns(machine.work) }
     if hasExcess { namespacesWithGarbage = machine.keyspace.legacyGarbage.owners.map(\.namespace) }

@@ -86,6 +86,7 @@ public struct KeyValueMachine: StateMachine {
     (keyspace.tally, keyspace.command) = (Keyspace.LogEntryCounters(), "")
     if keyspace.rules.takesLimitsFromSettings {
       keyspace.beginWork(in: command.firstNamespace, totalBytesMax: memory.commandBytesMax)
+      if keyspace.rules.countsItems { keyspace.meter.countItems() }
     } else {
       keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
     }
@@ -105,7 +106,8 @@ public struct KeyValueMachine: StateMachine {
       keyspace.storeTime()
     }
     if keyspace.namespaces.keepsVersions {
-      VersionRecorder.begin(by: command.login.user, after: formerTime, &keyspace)
+      VersionRecorder.begin(
+        by: command.login.user, after: formerTime, mayGrowData: command.mayGrowData, &keyspace)
     }
     defer { if keyspace.notableActions.count > 0 { concludeNotableActions(of: command) } }
     if keyspace.legacyGarbage.mayExist, keyspace.rules.ownsGarbage { keyspace.adoptLegacyGarbage() }

@@ -13,6 +13,14 @@ extension Reply {
     self = .verbatim(format: Self.bothFormat, text: writer.bytes)
   }
 
+  /// Creates the same for a list in RESP3, whose items needn't exist all at once.
+  init(resp2: Reply, resp3Items: some Collection<Reply>) {
+    var writer = ByteWriter(capacity: 64)
+    resp2.encode(into: &writer)
+    Self.write(array: resp3Items, into: &writer)
+    self = .verbatim(format: Self.bothFormat, text: writer.bytes)
+  }
+
   /// Returns the form for a version of the protocol; nil if the reply has only one.
   package func form(inVersion version: Int) -> Reply? {
     guard case .verbatim(Self.bothFormat, let text) = self else { return nil }

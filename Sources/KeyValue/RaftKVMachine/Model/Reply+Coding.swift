@@ -25,7 +25,7 @@ extension Reply: ByteCodable {
     case .bulk(let bytes):
       writer.write(6 as UInt8)
       writer.write(bytes)
-    case .array(let replies): Self.write(replies, 7, into: &writer)
+    case .array(let replies): Self.write(array: replies, into: &writer)
     case .map(let pairs):
       Self.write(pairs.flatMap { [$0.key, $0.value] }, 8, into: &writer)
     case .pairs(let pairs): Self.write(pairs.flatMap { [$0.key, $0.value] }, 12, into: &writer)
@@ -41,7 +41,11 @@ extension Reply: ByteCodable {
     }
   }
 
-  private static func write(_ replies: [Reply], _ mark: UInt8, into writer: inout ByteWriter) {
+  static func write(array replies: some Collection<Reply>, into writer: inout ByteWriter) {
+    write(replies, 7, into: &writer)
+  }
+
+  private static func write(_ replies: some Collection<Reply>, _ mark: UInt8, into writer: inout ByteWriter) {
     writer.write(mark)
     writer.write(UInt32(replies.count))
     for reply in replies { reply.encode(into: &writer) }

@@ -236,4 +236,8 @@ struct Rules: Hashable, Sendable {
   /// Whether ``LeasedKeys`` count as absent in the versions, and no revert touches them. Reads follow the log in this, so that
   /// a comparison shows what a revert would do.
   var sparesLeases: Bool { logLevel >= 13 }
+  /// Whether each member that a command lists counts with its overhead toward the memory of the smallest member. Before, at most its bytes did.
+  var countsItems: Bool { level >= 13 }
+  /// Whether a call can set the ``VersionRoom``. Before, it was an unknown command, and versions grew at a full cluster.
+  var boundsVersions: Bool { level >= 13 }
 }

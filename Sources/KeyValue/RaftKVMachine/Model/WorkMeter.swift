@@ -24,6 +24,8 @@ package struct WorkMeter: Hashable, Sendable {
   static let drawBytes = 1 << 20
   /// The memory that a changed record takes beyond its key and value, until its command ends.
   static let recordBytes = 96
+  /// The memory that a listed member takes beyond its bytes: an array of its own, and its places in lists that grow.
+  private static let itemBytes = 160
 
   /// Starting a command, or reading one of its words.
   static let commandUnits = 512
@@ -89,6 +91,10 @@ package struct WorkMeter: Hashable, Sendable {
   /// The data that the running command has read, and that earlier ones have, in bytes.
   private(set) var gatheredBytes = 0
   private var gatheredEarlier = 0
+  /// Whether ``gather(items:)`` counts, what it has counted, and the part of that which lives on in the answers, in bytes.
+  private var countsItems = false
+  private var listedBytes = 0
+  private var answeredListBytes = 0
   /// The limit on the sum of all that memory and the answers, and the bytes that are left until its next check.
   private var totalBytesMax = Int.max
   private var bytesUntilDraw = drawBytes
@@ -129,6 +135,9 @@ package struct WorkMeter: Hashable, Sendable {
     self = WorkMeter(limits: .of(settings))
     self.totalBytesMax = totalBytesMax
   }
+
+  /// Makes items count, as they must in the log. A query needn't, because it gives up once the free memory runs out.
+  mutating func countItems() { countsItems = hasTotal }
 
   /// Leaves at most the work and the replies that other settings allow.
   mutating func lower(to other: ClusterSettings) {
@@ -178,7 +187,7 @@ package struct WorkMeter: Hashable, Sendable {
   }
 
   /// The memory that the running command may still take on the smallest member.
-  var totalBytesLeft: Int { totalBytesMax &- heldBytes &- answeredBytes &- scriptBytes }
+  var totalBytesLeft: Int { totalBytesMax &- heldBytes &- answeredBytes &- scriptBytes &- listedBytes }
 
   /// The memory that the settings and the smallest member allow a command, however much of it is taken.
   var commandBytesMax: Int { min(limits.settings?[.workMemoryLimit] ?? .max, totalBytesMax) }
@@ -253,7 +262,7 @@ package struct WorkMeter: Hashable, Sendable {
   /// - Parameter valueBytes: The size of the value that the command is about to copy; by default, `comingBytes`.
   @inline(never)
   mutating func makeRoom(for comingBytes: Int, valueBytes: Int? = nil) throws(CommandError) {
-    let bytes = heldBytes &+ answeredBytes &+ scriptBytes &+ gatheredBytes &+ comingBytes
+    let bytes = takenBytes &+ comingBytes
     let valueBytes = min(valueBytes ?? comingBytes, limits.valueBytes)
     guard isQuery else { return StateMachineMemoryBudget.draw(forCommand: bytes, valueBytes: valueBytes) }
     guard StateMachineMemoryBudget.draw(forRead: bytes, valueBytes: valueBytes) else {
@@ -282,6 +291,19 @@ package struct WorkMeter: Hashable, Sendable {
     if bytesUntilDraw < 0 { try draw() }
   }
 
+  /// Accounts for members that the running command lists. Counter-example to counting only their bytes: SORT on five million
+  /// numbers is charged 60 MB, and takes 1 GB on every node.
+  ///
+  /// They count only toward what the smallest member can afford, so the settings allow what they do at earlier levels.
+  mutating func gather(items count: Int) throws(CommandError) {
+    guard countsItems else { return }
+    guard count <= itemsLeft else { throw refuse(with: .overMemory(of: totalBytesMax)) }
+    listedBytes &+= count &* Self.itemBytes
+  }
+
+  /// The most items that the running command may still list.
+  var itemsLeft: Int { countsItems ? max(totalBytesLeft &- gatheredBytes, 0) / Self.itemBytes : .max }
+
   /// Gives back what the command has gathered since the count was `start`, because it has kept none of it.
   mutating func forgetGathered(since start: Int) { gatheredBytes = start }
 
@@ -289,6 +311,7 @@ package struct WorkMeter: Hashable, Sendable {
   @inline(__always)
   mutating func beginCommand(words: Int) throws(CommandError) {
     gatheredEarlier &+= exchange(&gatheredBytes, with: 0)
+    listedBytes = answeredListBytes
     try charge(Self.commandUnits + words * Self.wordUnits)
   }
 
@@ -304,6 +327,9 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// The memory that the commands have taken so far.
   var heldBytes: Int { (limits.memoryBytes ?? .max) &- memoryBytesLeft }
+
+  /// All memory that is counted for the running command and the earlier ones.
+  var takenBytes: Int { heldBytes &+ answeredBytes &+ scriptBytes &+ listedBytes &+ gatheredBytes }
 
   /// The size of the answers so far.
   var answeredBytes: Int { limits.answerBytes &- answerBytesLeft }
@@ -322,6 +348,8 @@ package struct WorkMeter: Hashable, Sendable {
       throw refuse(over: .replyLimit, or: .answersTooLong)
     }
     answerBytesLeft -= bytes
+    // A short member takes about four times its size in a reply.
+    answeredListBytes = min(listedBytes, answeredListBytes &+ 4 &* bytes)
   }
 
   /// Returns the answer, or the error if it doesn't fit.
@@ -354,7 +382,7 @@ package struct WorkMeter: Hashable, Sendable {
     refuse(with: settings.map { CommandError.over(setting, of: $0) } ?? fixed)
   }
 
-  private mutating func refuse(with error: CommandError) -> CommandError {
+  mutating func refuse(with error: CommandError) -> CommandError {
     (refusal, hasRefused) = (error, true)
     return error
   }

@@ -65,6 +65,7 @@ struct CollectionMemberAccessor {
     guard cursor < StoredCollection.placesEnd else { return ([], 0) }
     // Redis returns small collections in one page, and programs rely on that.
     let count = record.isLarge ? count : .max
+    try store.meter.gather(items: min(count, record.count))
     var (last, next) = (UInt64(0), UInt64(0))
     var found: [(member: Bytes, value: Bytes)] = []
     try store.lendItems(.members, of: record, from: StoredCollection.bytes(ofPlace: cursor)) { key, value in
@@ -107,6 +108,7 @@ struct CollectionMemberAccessor {
   func lendUnpacked(_ store: inout Keyspace, to body: (BorrowedBytes, BorrowedBytes) -> Void)
     throws(CommandError)
   {
+    try store.meter.gather(items: record.count)
     var bytes = 0
     let limit = store.meter.replyLimit
     try store.lendItems(.members, of: record) { key, value throws(CommandError) in
@@ -154,6 +156,7 @@ struct CollectionMemberAccessor {
     _ count: Int, mayRepeat: Bool = false, walk: RandomKeyCursor?, _ store: inout Keyspace
   ) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
     guard count > 0 else { return [] }
+    try store.meter.gather(items: mayRepeat ? count : min(count, record.count))
     var random = Self.draws(walk, &store)
     if store.rules.storesTrees, record.recordCount == 0, count <= record.count / 16,
       !store.hasExpiredFields(record)

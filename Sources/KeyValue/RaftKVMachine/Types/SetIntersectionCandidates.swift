@@ -11,6 +11,7 @@ struct SetIntersectionCandidates {
 
   /// Starts with all members of a set.
   init(_ set: StoredSet, _ store: inout Keyspace) throws(CommandError) {
+    try store.meter.gather(items: set.count)
     var (keys, candidates) = (ByteBuffer(capacity: 24 * min(set.count, 4_096)), [Range<Int>]())
     candidates.reserveCapacity(min(set.count, 4_096))
     try store.lendItems(.members, of: set.record) { key, _ in

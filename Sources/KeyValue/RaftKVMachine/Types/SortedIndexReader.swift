@@ -60,6 +60,7 @@ struct SortedIndexReader<List: SortedIndexReadCollector> {
   /// Returns the records in a range of ranks, in order.
   func records(ranked range: Range<Int>, _ store: inout Keyspace) throws(CommandError) -> List {
     guard collection.hasTree else { return try blocks.records(ranked: range, &store) }
+    try store.meter.gather(items: range.count)
     var found = SizeLimitedList(expecting: range.count, store.meter.replyLimit)
     try TreeReader.visit(range, in: collection, &store) { place, value throws(CommandError) in
       try found.add(value, at: place)
@@ -92,11 +93,14 @@ struct SortedIndexReader<List: SortedIndexReadCollector> {
       return try records(ranked: ranks.dropFirst(min(offset, ranks.count)).prefix(limit), &store)
     }
     var found = SizeLimitedList(expecting: limit < .max ? limit : 0, store.meter.replyLimit)
+    // The number is only known afterwards, so the scan ends with the first record that the meter refuses.
+    let countMax = min(limit - 1, store.meter.itemsLeft) + 1
     try store.lendItems(.order, of: collection, from: places.lower, to: places.upper) {
       place, value throws(CommandError) in
       try found.add(value, at: place)
-      return found.list.count < limit
+      return found.list.count < countMax
     }
+    try store.meter.gather(items: found.list.count)
     return found.list
   }
 

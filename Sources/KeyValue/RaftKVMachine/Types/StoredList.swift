@@ -98,6 +98,7 @@ struct StoredList: PackableCollectionType {
     let range = end == .left ? 0..<min(count, record.count) : max(record.count - count, 0)..<record.count
     var found: [Bytes] = []
     if record.hasTree, record.recordCount == 0, !range.isEmpty {
+      try store.meter.gather(items: range.count)
       var (cursor, bytes) = (try TreeReader.seek(.rank(range.lowerBound), in: record, &store), 0)
       let limit = store.meter.replyLimit
       try TreeReader.visit(from: cursor, before: range.upperBound, in: record, &store) {
@@ -138,6 +139,7 @@ struct StoredList: PackableCollectionType {
       try store.meter.charge(record.packed.units(copying: range.count))
       return record.packed.visit(range) { $0.next().lend { found.add($0) } }
     }
+    try store.meter.gather(items: range.count)
     var bytes = 0
     let limit = store.meter.replyLimit
     try TreeReader.visit(range, in: record, &store) { _, element throws(CommandError) in

@@ -187,6 +187,7 @@ enum StreamEntryCodec {
     visitWords(in: record.value) { words.append(.bulk($0.array)) }
     // Reading the entry pays for a few words only. An empty word takes far more work than its four bytes.
     try meter.charge(max(words.count - 16, 0) * 2 * WorkMeter.wordUnits)
+    try meter.gather(items: 1 + words.count / 2)
     return .array([StreamID(record.place).reply, .array(words)])
   }
 

@@ -7,17 +7,24 @@ extension JSONText {
   /// Returns the document after an edit of each node; nil if no edit has returned a text.
   ///
   /// Inner nodes come first, so the edit of an outer one sees their results. A repeated node is edited again.
-  package func editing(_ nodes: [Node], _ work: inout JSONWork, by edit: Edit) throws -> JSONText? {
-    try work.charge(nodes.count * (2 * JSONWork.stepUnits + 16 * (64 - nodes.count.leadingZeroBitCount)))
-    var waiting = nodes.indices.sorted {
-      (nodes[$0].range.lowerBound, $0) < (nodes[$1].range.lowerBound, $1)
-    }[...]
+  ///
+  /// - Parameter kind: The kind of the values to edit; nil for all.
+  package func editing(
+    _ nodes: Nodes, of kind: JSONDocument.Kind? = nil, _ work: inout JSONWork, by edit: Edit
+  )
+    throws -> JSONText?
+  {
+    var order = nodes.indices.filter { kind == nil || self[nodes[$0]].kind == kind }
+    try work.charge(order.count * (2 * JSONWork.stepUnits + 16 * (64 - order.count.leadingZeroBitCount)))
+    nodes.sort(positions: &order)
+    var waiting = order[...]
     var isChanged = false
     func splice(_ range: Range<Int>) throws -> Bytes {
       var (output, copied) = (Bytes(), range.lowerBound)
       try work.charge(range.count)
-      // The margin spares most edits a second allocation.
-      output.reserveCapacity(range.count + 64)
+      // The margin spares most edits a second allocation. Inner levels reserve nothing, because a hundred of them
+      // can surround one long value.
+      if range == bytes.indices { output.reserveCapacity(range.count + 64) }
       while let first = waiting.first, case let inner = nodes[first].range,
         inner.lowerBound < range.upperBound
       {
@@ -45,14 +52,17 @@ extension JSONText {
   }
 
   /// Returns the nodes that are inside no other one, each once, in the order of the text.
-  package static func outermost(_ nodes: [Node], _ work: inout JSONWork) throws -> [Node] {
+  package static func outermost(_ nodes: Nodes, _ work: inout JSONWork) throws -> Nodes {
     guard nodes.count > 1 else { return nodes }
     try work.charge(nodes.count * 32 * (64 - nodes.count.leadingZeroBitCount))
-    var end = 0
-    return nodes.sorted { $0.range.lowerBound < $1.range.lowerBound }.filter { node in
-      defer { end = max(end, node.range.upperBound) }
-      return node.range.lowerBound >= end
+    var (order, outer, end) = (Array(nodes.indices), Nodes(), 0)
+    nodes.sort(positions: &order)
+    for position in order {
+      let node = nodes[position]
+      if node.range.lowerBound >= end { outer.append(node) }
+      end = max(end, node.range.upperBound)
     }
+    return outer
   }
 
   /// Throws if this value is too deep to replace a node, or with `isInside`, to be added to it.
@@ -63,14 +73,14 @@ extension JSONText {
   // MARK: - Whole documents
 
   /// Returns the document with a value in place of each node; nil if there are none.
-  package func replacing(_ nodes: [Node], with value: JSONText, _ work: inout JSONWork) throws -> JSONText? {
+  package func replacing(_ nodes: Nodes, with value: JSONText, _ work: inout JSONWork) throws -> JSONText? {
     let nodes = try Self.outermost(nodes, &work)
     for node in nodes { try value.checkDepth(at: node) }
     return try editing(nodes, &work) { _, _, _ in value.bytes }
   }
 
   /// Returns the document with a merge patch applied to each node; nil if there are none.
-  package func merging(_ patch: JSONText, into nodes: [Node], _ work: inout JSONWork) throws -> JSONText? {
+  package func merging(_ patch: JSONText, into nodes: Nodes, _ work: inout JSONWork) throws -> JSONText? {
     for node in nodes { try patch.checkDepth(at: node) }
     return try editing(nodes, &work) { _, value, work in try patch.applied(to: value, &work).bytes }
   }
@@ -83,12 +93,14 @@ extension JSONText {
     else { return nil }
     try value.checkDepth(at: parent, isInside: true)
     let item = names[0] + [UInt8(ascii: ":")] + value.bytes
-    return try editing([parent], &work) { _, object, work in try object.inserting(item, before: nil, &work) }
+    return try editing(Nodes(parent), &work) { _, object, work in
+      try object.inserting(item, before: nil, &work)
+    }
   }
 
   /// Returns the document without some nodes from ``outermost(_:_:)``. None may be the root.
-  package func removing(_ nodes: [Node], _ work: inout JSONWork) throws -> JSONText? {
-    var parents: [Node] = []
+  package func removing(_ nodes: Nodes, _ work: inout JSONWork) throws -> JSONText? {
+    var parents = Nodes()
     var removed: [Int: Set<Int>] = [:]
     // With a repeated name, removing only the last member would uncover an earlier value.
     var names: [Int: Set<ArraySlice<UInt8>>] = [:]

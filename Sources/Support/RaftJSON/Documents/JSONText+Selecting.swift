@@ -2,23 +2,23 @@ import RaftCore
 
 extension JSONText {
   /// Returns the values that a path selects, in its order. A value may be among them more than once.
-  package func select(_ path: JSONPath, _ work: inout JSONWork) throws -> [Node] {
+  package func select(_ path: JSONPath, _ work: inout JSONWork) throws -> Nodes {
     try select(path.steps[...], from: root, &work)
   }
 
-  func select(_ steps: ArraySlice<JSONPath.Step>, from start: Node, _ work: inout JSONWork) throws -> [Node] {
-    var nodes = [start]
+  func select(_ steps: ArraySlice<JSONPath.Step>, from start: Node, _ work: inout JSONWork) throws -> Nodes {
+    var nodes = Nodes(start)
     for var step in steps where !nodes.isEmpty {
       try work.charge(JSONWork.stepUnits + 64 * nodes.count)
       if case .filter(let filter) = step { step = .filter(try bound(filter, &work)) }
-      var found: [Node] = []
+      var found = Nodes()
       for node in nodes { try take(step, from: node, into: &found, &work) }
       nodes = found
     }
     return nodes
   }
 
-  private func take(_ step: JSONPath.Step, from node: Node, into found: inout [Node], _ work: inout JSONWork)
+  private func take(_ step: JSONPath.Step, from node: Node, into found: inout Nodes, _ work: inout JSONWork)
     throws
   {
     switch step {
@@ -100,14 +100,6 @@ extension JSONText {
         }
       return isMet != (comparison == .unequal)
     }
-  }
-}
-
-extension [JSONText.Node] {
-  fileprivate mutating func add(_ node: JSONText.Node, _ work: inout JSONWork) throws {
-    // An array that grows may have twice the room.
-    try work.hold(2 * MemoryLayout<JSONText.Node>.stride)
-    append(node)
   }
 }
 

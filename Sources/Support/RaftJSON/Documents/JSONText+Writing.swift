@@ -38,7 +38,7 @@ extension JSONText {
     var positions: [ArraySlice<UInt8>: Int] = [:]
     for child in try children(of: node, &work) {
       try work.charge(4 * JSONWork.stepUnits)
-      try work.hold(2 * MemoryLayout<Node>.stride)
+      try work.hold(Node.chargedBytes)
       let position = kind == .object ? positions[bytes[child.name]] : nil
       if kind == .object, position == nil { positions[bytes[child.name]] = items.count }
       if let position { items[position] = child } else { items.append(child) }
@@ -54,11 +54,11 @@ extension JSONText {
       try write(item, as: form, to: &output, &work)
     }
     output.append(bytes[node.range.upperBound - 1])
-    work.heldBytes -= 2 * MemoryLayout<Node>.stride * items.count
+    work.heldBytes -= Node.chargedBytes * items.count
   }
 
   /// Appends an array of some values.
-  package func write(list nodes: [Node], to output: inout Bytes, _ work: inout JSONWork) throws {
+  package func write(list nodes: Nodes, to output: inout Bytes, _ work: inout JSONWork) throws {
     output.append(UInt8(ascii: "["))
     for (position, node) in nodes.enumerated() {
       if position > 0 { output.append(UInt8(ascii: ",")) }

@@ -5,36 +5,12 @@ import RaftCore
 package struct JSONText: Hashable, Sendable {
   /// The most levels of arrays and objects, as in Redis. It also bounds all recursion.
   package static var depthMax: Int { 127 }
+  /// The size of the longest text in which a ``Node`` can have a position. Stored values are far shorter.
+  static var bytesMax: Int { Int(Int32.max) }
 
   package let bytes: Bytes
   /// The levels of arrays and objects that it has at most.
   let depth: Int
-
-  /// The position of a value in a text.
-  package struct Node: Hashable, Sendable {
-    package let range: Range<Int>
-    /// The start of its name in an object; otherwise, that of the value.
-    let itemStart: Int
-    /// The range of the array or object around it, and the number of values before it there.
-    let parent: Range<Int>
-    package let index: Int
-    /// The number of arrays and objects around it.
-    let level: Int
-
-    init(_ range: Range<Int>, level: Int) {
-      self.init(range, itemStart: range.lowerBound, parent: 0..<0, index: 0, level: level)
-    }
-
-    init(_ range: Range<Int>, itemStart: Int, parent: Range<Int>, index: Int, level: Int) {
-      (self.range, self.itemStart, self.parent) = (range, itemStart, parent)
-      (self.index, self.level) = (index, level)
-    }
-
-    /// The range of its name, including quotes; empty outside of an object.
-    var name: Range<Int> { itemStart..<max(range.lowerBound - 1, itemStart) }
-    /// The range of its name and its value.
-    var item: Range<Int> { itemStart..<range.upperBound }
-  }
 
   /// The values in an array or an object, in order.
   package struct Children: Sequence, IteratorProtocol {
@@ -78,8 +54,9 @@ package struct JSONText: Hashable, Sendable {
 
   private static func parse(_ input: Bytes, _ work: inout JSONWork) throws -> Bytes {
     try work.charge(JSONWork.stepUnits + JSONWork.parseUnits * input.count)
+    guard input.count <= Self.bytesMax else { throw JSONFailure.tooLong }
     try work.hold(input.count)
-    var parser = JSONParser(limits: JSONLimits(bytesMax: .max, nestingMax: depthMax, membersMax: .max))
+    var parser = JSONParser(nestingMax: depthMax)
     do throws(JSONError) {
       let end = try parser.parse(input)
       try parser.finish()

@@ -21,16 +21,33 @@ package struct JSONWork: Sendable {
   /// The units for a step that allocates memory, or looks up a name.
   package static var stepUnits: Int { 256 }
 
+  /// The memory after which the work draws again.
+  private static var drawBytes: Int { 1 << 20 }
+
+  /// Gets all memory that is about to be in use, and the latest part of it. It may wait for room, or throw if there is none.
+  package typealias Draw = @Sendable (_ bytes: Int, _ latestBytes: Int) throws -> Void
+
   package private(set) var units = 0
   /// The memory of the results so far.
   package internal(set) var heldBytes = 0
   private let unitsMax: Int
   private let heldBytesMax: Int
   private let textBytesMax: Int
+  private let draw: Draw?
+  private let otherBytes: Int
+  /// The ``heldBytes`` at the last draw.
+  private var drawnBytes = 0
 
-  /// - Parameter textBytesMax: The size of the longest text to write.
-  package init(unitsMax: Int = .max, heldBytesMax: Int = .max, textBytesMax: Int = .max) {
-    (self.unitsMax, self.heldBytesMax, self.textBytesMax) = (unitsMax, heldBytesMax, textBytesMax)
+  /// - Parameters:
+  ///   - textBytesMax: The size of the longest text to write.
+  ///   - otherBytes: The memory that the caller holds already.
+  ///   - draw: The source of the memory.
+  package init(
+    unitsMax: Int = .max, heldBytesMax: Int = .max, textBytesMax: Int = .max, otherBytes: Int = 0,
+    draw: Draw? = nil
+  ) {
+    (self.unitsMax, self.heldBytesMax) = (unitsMax, heldBytesMax)
+    (self.textBytesMax, self.otherBytes, self.draw) = (min(textBytesMax, JSONText.bytesMax), otherBytes, draw)
   }
 
   /// Charges work before it's done.
@@ -44,6 +61,9 @@ package struct JSONWork: Sendable {
     try charge(bytes)
     guard bytes <= heldBytesMax - heldBytes else { throw JSONFailure.tooMuchMemory }
     heldBytes += bytes
+    guard heldBytes - drawnBytes >= Self.drawBytes else { return }
+    drawnBytes = heldBytes
+    try draw?(otherBytes + heldBytes, bytes)
   }
 
   /// Runs work whose memory is free again afterwards.

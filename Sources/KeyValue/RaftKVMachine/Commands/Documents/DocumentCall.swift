@@ -31,10 +31,9 @@ extension CommandCall {
     let edited = try store.meter.withJSONWork { work in
       let nodes = try text.select(path, &work)
       results = Array(repeating: nil, count: nodes.count)
-      let places = nodes.indices.filter { text[nodes[$0]].kind == kind }
-      return try text.editing(places.map { nodes[$0] }, &work) { position, value, work in
-        let (text, result) = try edit(value, nodes[places[position]], &work)
-        results[places[position]] = result
+      return try text.editing(nodes, of: kind, &work) { position, value, work in
+        let (text, result) = try edit(value, nodes[position], &work)
+        results[position] = result
         return text
       }
     }
@@ -50,7 +49,7 @@ extension JSONPath {
   /// Returns the reply to an edit: all results, or for a legacy path the last one.
   func reply(to results: [Reply?], orElse reason: String) throws(CommandError) -> Reply {
     guard isLegacy else { return .array(results.map { $0 ?? .null }) }
-    guard let last = results.compactMap({ $0 }).last else { throw .noPath(or: reason) }
+    guard let last = results.last(where: { $0 != nil }) ?? nil else { throw .noPath(or: reason) }
     return last
   }
 }
@@ -126,10 +125,17 @@ enum DocumentReplyFormat {
     return value.kind == .object && self == .expanded ? .map(pairs) : .array(items)
   }
 
-  static func reply(for number: JSONNumber, _ work: inout JSONWork) throws -> Reply {
-    if let integer = number.integer { return .integer(integer) }
-    try work.charge(8 * JSONWork.stepUnits)
-    return ScoreText.reply(number.double, by: .latest)
+  private static func reply(for number: JSONNumber, _ work: inout JSONWork) throws -> Reply {
+    try charge(forReplyTo: number, &work)
+    return reply(for: number)
+  }
+
+  static func charge(forReplyTo number: JSONNumber, _ work: inout JSONWork) throws {
+    if number.integer == nil { try work.charge(8 * JSONWork.stepUnits) }
+  }
+
+  static func reply(for number: JSONNumber) -> Reply {
+    number.integer.map { .integer($0) } ?? ScoreText.reply(number.double, by: .latest)
   }
 
   /// Returns the content of a string. Half of a surrogate pair has no UTF-8, so such a string keeps its escapes.

@@ -12,31 +12,44 @@ enum DocumentScalarCommands {
     CommandInfo("json.strappend", -3, "write denyoom @json", keys: .one, run: append),
   ]
 
+  /// The result of a calculation. A path can select millions of numbers, so their texts and replies aren't kept.
+  private enum Calculated {
+    case integer(Int64)
+    case double(Double)
+
+    var number: JSONNumber {
+      switch self {
+      case .integer(let integer): JSONNumber(integer)
+      case .double(let double): JSONNumber(double)
+      }
+    }
+  }
+
   private static func calculate(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let (path, argument) = (try call.path(2, &store), try call.json(3, &store))
     let operand = try store.meter.withJSONWork { try JSONNumber(argument[argument.root], &$0) }
-    let results = try call.edit(.number, at: path, &store) {
-      value, _, work -> (Bytes?, (text: Bytes, reply: Reply)) in
+    let results = try call.edit(.number, at: path, &store) { value, _, work -> (Bytes?, Calculated) in
       guard let operand, let old = try JSONNumber(value[value.root], &work) else {
         throw CommandError("ERR bad input number")
       }
       try work.charge(8 * JSONWork.stepUnits)
       let new = try result(of: call.info.name, old, operand)
-      let text = new.text
-      return (text, (text, try DocumentReplyFormat.reply(for: new, &work)))
+      try DocumentReplyFormat.charge(forReplyTo: new.number, &work)
+      return (new.number.text, new)
     }
     var list = JSONWriter()
-    if !path.isLegacy { list.array(results) { $0.write(raw: $1?.text ?? Bytes("null".utf8)) } }
-    let last = results.compactMap { $0 }.last.map { Reply.bulk($0.text) }
+    if !path.isLegacy { list.array(results) { $0.write(raw: $1?.number.text ?? Bytes("null".utf8)) } }
+    let last: Calculated? = results.last { $0 != nil } ?? nil
+    let text: Bytes? = path.isLegacy ? last?.number.text : list.bytes
     return Reply(
-      resp2: path.isLegacy
-        ? last ?? .error(CommandError.noPath(or: "does not contains a number").text) : .bulk(list.bytes),
-      resp3: .array(results.map { $0?.reply ?? .null }))
+      resp2: text.map { Reply.bulk($0) }
+        ?? .error(CommandError.noPath(or: "does not contains a number").text),
+      resp3Items: results.lazy.map { $0.map { DocumentReplyFormat.reply(for: $0.number) } ?? Reply.null })
   }
 
   private static func result(of command: String, _ old: JSONNumber, _ operand: JSONNumber)
     throws(CommandError)
-    -> JSONNumber
+    -> Calculated
   {
     if let old = old.integer, let operand = operand.integer {
       let (result, overflow) =
@@ -46,7 +59,7 @@ enum DocumentScalarCommands {
         default: power(old, operand)
         }
       guard !overflow else { throw CommandError("ERR numeric overflow") }
-      return JSONNumber(result)
+      return .integer(result)
     }
     let result =
       switch command {
@@ -57,7 +70,7 @@ enum DocumentScalarCommands {
         old.double.isFinite && operand.double.isFinite ? LuaMath.power(old.double, operand.double) : .nan
       }
     guard result.isFinite else { throw CommandError("ERR result is not a number") }
-    return JSONNumber(result)
+    return .double(result)
   }
 
   private static func power(_ base: Int64, _ exponent: Int64) -> (partialValue: Int64, overflow: Bool) {

@@ -153,6 +153,7 @@ enum KeyCommands {
       namespace: call.namespace, from: pattern.prefix, to: pattern.prefix.afterAllWithPrefix
     ) { key, _, meter throws(CommandError) in
       guard try pattern.matches(borrowed: key, charging: &meter) else { return true }
+      try meter.gather(items: 1)
       bytes += key.count + 16
       found.add(key)
       return bytes <= limit.bytesMax

@@ -20,6 +20,9 @@ struct KeyTimeline {
 
   /// The time for which the versions of a deleted key are kept, in milliseconds. A new value needs a new feature level.
   static var deletedLifetime: UInt64 { 30 * 86_400_000 }
+  /// The bytes by which a key's only version may grow without room, as an expiry and another author make it do. A new value needs a
+  /// new feature level.
+  private static var toleratedBytes: Int { 256 }
 
   let namespace: Bytes
   let key: Bytes
@@ -241,13 +244,34 @@ struct KeyTimeline {
   }
 
   /// Removes all versions. The namespace then knows nothing before the key's last change.
-  mutating func forget(through moment: VersionMoment, _ store: inout Keyspace) {
+  ///
+  /// - Parameter exists: Whether the key exists after the running change; nil if none is running.
+  mutating func forget(through moment: VersionMoment, exists: Bool? = nil, _ store: inout Keyspace) {
     remove(list.indices, &store.backend)
-    let exists = current?.header?.isExpired(at: store.time) == false
+    let exists = exists ?? (current?.header?.isExpired(at: store.time) == false)
     NamespaceVersionState.update(of: namespace, in: &store) {
       $0.forget(through: moment)
       if exists { $0.hasGaps = true }
     }
+  }
+
+  /// Notes that a key without versions is about to get a state, and gets no version for it.
+  mutating func skip(_ state: VersionList.State, _ store: inout Keyspace) {
+    let header = current?.header
+    // Neither the members of a collection nor the renewals of a lease make versions.
+    guard state.hasValue || state.kind != header?.kind || header?.isExpired(at: store.time) == true else {
+      return
+    }
+    forget(through: store.versionMoment, exists: state != .absent, &store)
+  }
+
+  /// Removes the oldest versions until the new ones take no further room. A deletion spares the version before it, so that
+  /// it can be reverted.
+  mutating func undoGrowth(_ store: inout Keyspace) {
+    let isDeleted = list.last?.state == .absent
+    while growth > 0, trim(to: isDeleted ? 2 : 1, limit: 1, &store.backend) > 0 {}
+    // Counter-example to keeping the current version: a long value is renamed to one short key after another.
+    if !isDeleted, growth > Self.toleratedBytes { forget(through: store.versionMoment, exists: true, &store) }
   }
 
   /// Notes that the key itself is about to go without a trace.

@@ -12,6 +12,8 @@ struct VersionRecorder: Sendable {
 
   /// The user of the command.
   private var user: Bytes = []
+  /// Whether a full node would have rejected or marked the command. It only matters while the ``VersionRoom`` isn't free.
+  private var wasChecked = false
   /// The author of the latest change, which the next one of a pipeline usually has too.
   private var latest: (command: String, author: VersionAuthor)?
   private var copiedBytes = 0
@@ -24,8 +26,11 @@ struct VersionRecorder: Sendable {
   ///
   /// - Parameter former: The time of the log before it.
   @inline(never)
-  static func begin(by user: Bytes, after former: UInt64, _ store: inout Keyspace) {
+  static func begin(
+    by user: Bytes, after former: UInt64, mayGrowData: @autoclosure () -> Bool, _ store: inout Keyspace
+  ) {
     store.recorder = VersionRecorder(user: user)
+    store.recorder.wasChecked = store.versionRoom != .free && mayGrowData()
     if former < store.time { ExpiryRevisions.noteStep(from: former, in: &store) }
   }
 
@@ -45,11 +50,16 @@ struct VersionRecorder: Sendable {
     var timeline = KeyTimeline(key.array, in: namespace, &store)
     let new = KeyRecordMetadata(record)
     let isLeased = store.recorder.putsLease(timeline.key, in: namespace, store.rules)
+    let kind = isLeased ? nil : new.header?.kind
+    let state = kind.map { VersionList.State(rawValue: $0.rawValue) } ?? .absent
+    let isFull = store.versionRoom != .free && lacksRoom(at: slot, in: namespace, &store)
+    if isFull, timeline.list.isEmpty {
+      timeline.skip(state, &store)
+      return store.meter.spend(WorkMeter.lookupUnits, holding: 0)
+    }
     if !timeline.isCurrent(at: store.time) {
       timeline.catchUp(keepsValue: !timeline.list.isEmpty || mayCopy(timeline, before: new, &store), &store)
     }
-    let kind = isLeased ? nil : new.header?.kind
-    let state = kind.map { VersionList.State(rawValue: $0.rawValue) } ?? .absent
     // The members of a collection have no versions. Only its beginning and its end do.
     if state.hasValue || state != timeline.list.last?.state {
       let (author, now) = (author(isDeletion: state == .absent, &store), store.versionMoment)
@@ -61,9 +71,17 @@ struct VersionRecorder: Sendable {
       }
     }
     timeline.trim(to: kept, limit: 3, &store.backend)
+    if isFull { timeline.undoGrowth(&store) }
     timeline.save(at: slot, &store)
     let (records, bytes) = timeline.work
     store.meter.spend(WorkMeter.lookupUnits + records * WorkMeter.memberUnits + bytes, holding: bytes)
+  }
+
+  /// Returns whether the running command must not add to the versions of a namespace. If its node has found room for it, that
+  /// is the later news.
+  private static func lacksRoom(at slot: Int, in namespace: Bytes, _ store: inout Keyspace) -> Bool {
+    guard store.lacksVersionRoom(at: slot) else { return false }
+    return !store.recorder.wasChecked || store.isFull || store.lacksReservedRoom(namespace)
   }
 
   private func putsLease(_ key: Bytes, in namespace: Bytes, _ rules: Rules) -> Bool {

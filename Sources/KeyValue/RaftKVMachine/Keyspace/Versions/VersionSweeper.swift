@@ -182,7 +182,7 @@ enum VersionSweeper {
     return pairs
   }
 
-  /// Gives a key its first version, unless that would displace others.
+  /// Gives a key its first version, unless that would displace others, or the cluster is full.
   private static func copy(
     _ key: Bytes, at slot: Int, within work: inout GarbageBudget, _ store: inout Keyspace
   ) {
@@ -190,7 +190,7 @@ enum VersionSweeper {
     var timeline = KeyTimeline(key, in: record.name, &store)
     guard timeline.list.isEmpty else { return }
     let bytes = timeline.valueBytes(in: store.backend)
-    guard
+    guard !store.lacksVersionRoom(at: slot),
       record.usage.bytes &+ bytes &+ 3 * (key.count + record.name.count) + 128 <= record.settings.bytesMax
         ?? .max
     else { return NamespaceVersionState.update(of: record.name, in: &store) { $0.hasGaps = true } }
