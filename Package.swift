@@ -313,6 +313,8 @@ let package = Package(
     program("Tests/Programs/ShopWithBug", "RaftCore RaftServer"),
     program("Tests/Programs/ShopWithFix", "RaftCore RaftServer"),
 
+    // It replaces `malloc`, so only tests may use it.
+    .target(name: "RaftAllocationCounter", path: "Benchmarks/Sources/AllocationCounter"),
     .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftChecksum RaftStoreConformance"),
@@ -338,7 +340,7 @@ let package = Package(
     ),
     tests(
       "RaftKVCommandTests",
-      "RaftCore RaftStore RaftKVMachine RaftJSON RaftText RaftRDB RaftDigest RaftSystem RaftKVSupport RaftKVMachineSupport",
+      "RaftCore RaftStore RaftKVMachine RaftJSON RaftText RaftRDB RaftDigest RaftSystem RaftKVSupport RaftKVMachineSupport RaftAllocationCounter",
       exclude: ["Transcripts"]),
     tests(
       "RaftKVTests",

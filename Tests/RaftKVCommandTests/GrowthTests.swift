@@ -28,44 +28,14 @@ struct GrowthTests {
       (GrowthRequests.constant, .constant), (GrowthRequests.logarithmic, .logarithmic),
       (GrowthRequests.linear, .linear),
     ]
-    var requests: [(line: String, growth: Growth)] = []
-    for (table, growth) in tables {
-      for line in table.split(whereSeparator: { $0 == ";" || $0 == "\n" }) {
-        let words = line.split(separator: " ")
-        for name in words[0].split(separator: "|") {
-          requests.append((([name] + words.dropFirst()).joined(separator: " "), growth))
-        }
-      }
-    }
-    return requests
+    return tables.flatMap { table, growth in GrowthRequests.lines(of: table).map { ($0, growth) } }
   }
 
   private static func data(size: Int) -> Keyspace {
     let bench = CommandBench()
-    func run(_ line: String) { if case .error(let text) = bench.run(line) { Issue.record("\(text)") } }
-    for group in ["g", "other"] { run("XGROUP CREATE stream \(group) 0 MKSTREAM") }
-    // A thousand short elements would still be packed, and both sizes must have the same form.
-    run("RPUSH list " + String(repeating: "x", count: PackedSmallCollection.listBytesMax))
-    for first in stride(from: 1, through: size, by: 500) {
-      func each(_ words: (Int) -> String) -> String {
-        (first..<first + 500).map(words).joined(separator: " ")
-      }
-      let (singles, pairs) = (each { "\($0)" }, each { "\($0) \($0)" })
-      for start in ["HSET hash", "HSET fields", "ZADD zset"] { run("\(start) \(pairs)") }
-      for start in ["SADD set", "RPUSH list", "HEXPIRE fields 900 FIELDS 500"] { run("\(start) \(singles)") }
-      run("MSET " + each { "key:\($0) 1" })
-      run("ZADD words " + each { "0 \($0)" })
-      run("ZADD places " + each { "\($0 << 32) \($0)" })
-      for id in first..<first + 500 { run("XADD stream \(id) f v") }
-      run("XREADGROUP GROUP g dead COUNT \(first == 1 ? 498 : 500) STREAMS stream >")
+    for line in GrowthRequests.data(size: size) {
+      if case .error(let text) = bench.run(line) { Issue.record("\(text)") }
     }
-    run("LPOP list")
-    run(#"JSON.SET doc $ {"a":[1],"n":1,"s":""}"#)
-    for line in ["SADD few 1 a", "ZADD zfew 1 1 2 a", "RPUSH lfew a", "BF.ADD bloom a"] { run(line) }
-    for line in ["XGROUP CREATECONSUMER stream g live", "SCRIPT LOAD return(1)"] { run(line) }
-    run(
-      "FUNCTION LOAD #!lua\tname=l\n"
-        + "redis.register_function{function_name='f',callback=function()end,flags={'no-writes'}}")
     return bench.keyspace
   }
 
@@ -90,11 +60,7 @@ struct GrowthTests {
 
   @Test("is judged for every command on data, and for each subcommand that takes a key")
   func coverage() {
-    let starts = Self.requests().map { $0.line.split(separator: " ").prefix(2) }
-    let tried = Set(starts.flatMap { [String($0[0]), $0.joined(separator: "|")] })
-    let commands = CommandTable.all.filter { !$0.isConnection }
-    let parts = commands.flatMap(\.subcommands).filter { $0.keys.first > 0 }
-    let missing = (commands + parts).map(\.name).filter { !tried.contains($0) }
+    let missing = GrowthRequests.commands(missingIn: Self.requests().map(\.line))
     // Without a policy that counts uses, this one only fails.
     #expect(missing == ["object|freq"], "add a request to GrowthRequests")
   }

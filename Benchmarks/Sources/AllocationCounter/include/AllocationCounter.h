@@ -13,4 +13,10 @@ bool allocation_counter_is_available(void);
 /// aren't counted.
 uint64_t allocation_counter_read(void);
 
+/// Starts to add up the bytes that the calling thread allocates, less those that it frees.
+void allocation_counter_begin_weighing(void);
+
+/// Stops that, and returns the highest sum. Returns 0 if allocations aren't counted.
+int64_t allocation_counter_end_weighing(void);
+
 #endif
