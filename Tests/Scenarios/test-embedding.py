@@ -396,9 +396,9 @@ def check_operations(
     for server in servers:
         server.start()
     await_waiting(servers, webs, texts)
-    await_health(servers)
     eventually("the schedule is paused", lambda: last.health()["backup"]["paused"])
     operate("backup", "now", *ip)
+    await_health(servers)
     expect(
         len(list(backups.glob("*/*.snapshot"))) >= 2,
         "the restored cluster has made no backup",

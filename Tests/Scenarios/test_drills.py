@@ -50,7 +50,10 @@ class Sites:
         source = f"{self.place.address}/{cluster}".rstrip("/")
         with Cluster(self.main.executable, 1, arguments=["--restore-from", source]) as restored:
             assert "fork" not in restored.nodes[0].status()
-            return keys(restored.nodes[0])
+            found, trial = keys(restored.nodes[0]), restored.nodes[0].status()["cluster"]
+        # The restored cluster goes on with the backups.
+        shutil.rmtree(self.place.folder / trial, ignore_errors=True)
+        return found
 
     def listed(self):
         """Returns the clusters among which a restore refuses to choose."""
@@ -105,7 +108,7 @@ def test_a_real_failover_after_a_drill_has_its_own_identity_and_archive(sites):
 
 def test_an_idle_cluster_shows_that_it_has_outlived_a_drill(sites):
     drill = sites.drill()
-    eventually("a check finds the drill", lambda: f"failed over as the cluster {drill}" in sites.main.log, 90)
+    eventually("a check finds the drill", lambda: f"has made the cluster {drill}" in sites.main.log, 90)
     eventually("the next backup ends that", lambda: "succeeds again" in sites.main.log)
     assert sites.listed() == [sites.first, drill]
 

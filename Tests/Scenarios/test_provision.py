@@ -512,7 +512,7 @@ Archive = tuple[Place, str]
 
 
 @pytest.fixture(scope="module")
-def archive(raftnode: Path) -> Iterator[Archive]:
+def shared_archive(raftnode: Path) -> Iterator[Archive]:
     """The backups of a cluster whose key `stage` was 1, 2 and 3, and a time at which it was 2."""
     with Cluster(raftnode, 1) as cluster:
         place = Place(cluster)
@@ -526,6 +526,16 @@ def archive(raftnode: Path) -> Iterator[Archive]:
         place.await_stored()
         cluster.kill()
         yield place, moment
+
+
+@pytest.fixture
+def archive(shared_archive: Archive) -> Iterator[Archive]:
+    """The same, without the backups of the clusters that earlier tests have restored."""
+    folder = shared_archive[0].folder
+    original = set(folder.iterdir())
+    yield shared_archive
+    for path in set(folder.iterdir()) - original:
+        shutil.rmtree(path)
 
 
 def restoring(raftnode: Path, source: str, moment: str = "", count: int = 3) -> Cluster:
@@ -548,7 +558,7 @@ def test_only_a_new_cluster_restores(raftnode: Path, archive: Archive) -> None:
         start(cluster.nodes)
         assert [stage(node) for node in cluster.nodes] == [b"3"] * 3
         assert not list(first.volume.glob("restore*"))
-        assert operator.state()["paused"]
+        assert not operator.state()["paused"]
         operator.run("put", "stage", 4)
         assert first.stop() == 0
         cluster.kill()

@@ -185,10 +185,12 @@ def test_a_backup_needs_its_permission_and_resumes_no_restored_schedule(raftnode
         before = client.insist("LASTSAVE").text
         client.insist("BGSAVE")
         eventually("LASTSAVE changes", lambda: client.insist("LASTSAVE").text != before)
-    arguments = ["--restore-from", str(shell.folder / "saved")]
-    with Cluster(raftnode, 1, arguments=arguments) as copy, copy.nodes[0].redis() as client:
-        assert "paused" in error(client, "BGSAVE")
-        assert information(client)["rdb_bgsave_in_progress"] == "0"
+    with Cluster(raftnode, 1, starts=False) as copy:
+        shell.run(f"raftnode snapshot restore saved --volume {copy.nodes[0].volume} --ip {copy.nodes[0].address}")
+        copy.start()
+        with copy.nodes[0].redis() as client:
+            assert "paused" in error(client, "BGSAVE")
+            assert information(client)["rdb_bgsave_in_progress"] == "0"
 
 
 def test_a_certificate_and_its_key_are_renewed_as_two_files(raftnode: Path, shell: Shell) -> None:

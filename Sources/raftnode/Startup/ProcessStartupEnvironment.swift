@@ -24,6 +24,11 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
 
   private let plan: NodeLaunchConfiguration
   private let backups: PredecessorClusterBackups?
+  /// Whether the schedule in a restored backup goes on by itself. A declared one takes its place, and may have another destination.
+  ///
+  /// Counter-example to going on from an earlier moment: the operator tries one, finds it too early, and restores again. That
+  /// restore takes the backups of the first try, which lack the later writes.
+  private let continuesBackups: Bool
   private let staging: RestoreStaging
   private let logger: Logger
   private var outcome = Outcome.unused
@@ -39,6 +44,7 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   init(_ plan: NodeLaunchConfiguration, backups declared: ProvisionFile.Backups?, _ logger: Logger) {
     let settings = plan.settings
     (self.plan, self.logger, staging) = (plan, logger, RestoreStaging(volume: settings.volume.path))
+    continuesBackups = declared == nil && settings.restoreSource?.isOpenEnded == true
     if case .scheduled(let destination, _, _, _)? = declared {
       backups = PredecessorClusterBackups(
         in: destination, named: settings.replica.backupName, ignoring: settings.ignoredCluster)
@@ -81,8 +87,9 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
     let outcome = outcomeQueue.sync { self.outcome }
     guard case .restored = outcome else { return outcome }
     do { try writes.sync { try staging.commit() } } catch { return .failed(error) }
-    logger.notice(
-      "restored; starting with that data. A backup schedule in it is paused, unless --provision declares one")
+    let schedule =
+      continuesBackups ? "goes on" : "is paused until raftnode backup now, unless --provision declares one"
+    logger.notice("restored; starting with that data. A backup schedule in it \(schedule)")
     return .restored
   }
 
@@ -124,7 +131,8 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
     do {
       try staging.begin()
       try source?.restore(
-        into: staging.draft, at: plan.address.description, backingUpTo: backups?.destination)
+        into: staging.draft, at: plan.address.description, backingUpTo: backups?.destination,
+        continuesBackups: continuesBackups)
       outcomeQueue.sync { outcome = .unused }
       return .restored
     } catch {

@@ -173,7 +173,7 @@ class Rules(unittest.TestCase):
             backup = f"s3://vault/{next(iter(self.objects))}"
             self.assertIn("are paused", self.run_command(f"snapshot restore {backup} --volume {self.volume} {ip}"))
             cluster.start()
-            self.assertIn("paused", self.run_command(f"status {ip}"))
+            self.assertIn("paused", self.run_command(f"status {ip}", 1))
             with cluster.nodes[0].json() as client:
                 state = client.insist({"type": "backup"})["data"]
                 self.assertEqual((state["paused"], state["next"], state["running"]), (True, None, None))

@@ -38,12 +38,11 @@ extension KeyValueMachine {
       // Whoever asks for a backup has been checked. Without a mark, the log would refuse it unless `default` is an administrator.
       command: { $0 == .now ? Login.keyHolder.marking(.backup($0)) : .backup($0) }, query: .backups,
       state: { if case .backups(let state) = $0 { state } else { BackupState() } },
-      pause: { state in
+      edit: { state, change in
         var reader = ByteReader(state.get(StoredTable.backups.prefix) ?? [])
-        guard var backups = try? BackupState(from: &reader) else { return nil }
-        let schedule = backups.pause()
+        guard var backups = try? BackupState(from: &reader) else { return }
+        change(&backups)
         state.put(backups.encoded(), for: StoredTable.backups.prefix)
-        return schedule
       }, isHousekeeping: { KeyValueCommand.isHousekeeping($0) })
   }
 }

@@ -193,7 +193,7 @@ package final class RestorabilityScan {
     {
       // An idle cluster stores nothing by itself, so after a drill it would pass for lost.
       finding.failure =
-        "a standby has failed over as the cluster \(failover.successor), which a restore may choose until the next backup"
+        "a failover or a restore has made the cluster \(failover.successor), which a restore may choose until the next backup"
       finding.needsBackup = true
     }
     return finding

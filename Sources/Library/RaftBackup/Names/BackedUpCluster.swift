@@ -33,6 +33,11 @@ package struct BackedUpCluster: Hashable, Sendable {
     id != other.id && !Set(ancestors + [id]).isDisjoint(with: other.ancestors + [other.id])
   }
 
+  /// Returns whether neither the name nor the addresses of another cluster show that this one is only a copy of it.
+  package func mayContinue(_ other: BackedUpCluster) -> Bool {
+    id != other.id && (other.name == nil || other.name == name && other.peersDigest == peersDigest)
+  }
+
   /// Returns its line in a list from which the operator chooses.
   package func line(at prefix: String) -> String {
     let (first, last) = (CalendarTime(seconds: firstSeconds), CalendarTime(seconds: lastBackup.seconds))

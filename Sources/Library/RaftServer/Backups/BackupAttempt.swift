@@ -58,7 +58,9 @@ final class BackupAttempt: @unchecked Sendable {
       let stored = try BackupUpload(name, head).perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
         confirm: { () throws(BackupError) in try markArchive(of: try confirm(), before: head, in: store) })
-      let complaints = [recordName(in: store), recordFailovers(in: store), tidy(store)]
+      let complaints = [
+        recordName(in: store), recordFailovers(in: store), recordRestore(of: head, in: store), tidy(store),
+      ]
       return .succeed(
         run: run.index,
         .init(
@@ -115,6 +117,28 @@ final class BackupAttempt: @unchecked Sendable {
       return ""
     } catch {
       return "the time of a failover was not recorded: \(error)"
+    }
+  }
+
+  /// Marks the clusters whose place a restored one would take in the next restore, as a failover does. One that still runs then
+  /// makes a backup, even if it is idle, which shows that this one is only a drill. If that fails, it returns the reason.
+  private func recordRestore(of head: SnapshotFile.Head, in store: any BackupStore) -> String {
+    guard clusterName != nil, failovers.isEmpty, head.cluster.isSuccessor(in: head.last.term) else {
+      return ""
+    }
+    do throws(BackupError) {
+      guard try confirm().success?.name.hasPrefix("\(name.cluster)/") != true else { return "" }
+      let clusters = BackedUpCluster.listed(in: try store.names(below: ""))
+      guard let own = clusters.first(where: { $0.id == name.cluster }) else { return "" }
+      let others = clusters.filter(own.mayContinue)
+      // Backups are dated in seconds, and theirs must be later than this one.
+      if !others.isEmpty { worker.pause(milliseconds: 1_000) }
+      for other in others {
+        try FailoverMarker(former: other.id, successor: own.id, time: run.begin).put(in: store)
+      }
+      return ""
+    } catch {
+      return "the time of the restore was not recorded: \(error)"
     }
   }
 

@@ -108,7 +108,10 @@ extension BackupState {
 
   /// Returns the problem with the scheduled backups at a time of the log; nil if there is none.
   func problem(at now: UInt64) -> Problem? {
-    guard let schedule, !isPaused else { return nil }
+    guard let schedule else { return nil }
+    guard !isPaused else {
+      return .init(.backupLate, at: nil, "The backups are paused; raftnode backup now resumes them.")
+    }
     if isFailing, let failure {
       return .init(
         .backupFailed, at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")

@@ -15,6 +15,8 @@ package struct SavedSnapshot {
   package var replay: PointInTimeReplay?
   /// The splits that the destination records. A restore closes their namespaces.
   package var splits: [Split] = []
+  /// Whether a restore of the key-value machine lets its backups go on, instead of pausing them.
+  package var continuesBackups = false
   /// The backup, if it stands for the latest moment of a destination that has no log archive.
   package var latestWithoutArchive: (address: String, cluster: ClusterID)?
   /// The options of the cluster, whose limits on sessions decide what an entry does.
@@ -120,7 +122,10 @@ package struct SavedSnapshot {
       { state throws(StoreError) in
         var applier = try load(machine, in: state)
         for split in [nil] + splits { applier.follow(split) }
-        paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
+        Machine.knownBackups?.edit(state) { backups in
+          if continuesBackups { backups.startOver() } else { paused = backups.pause() }
+        }
+        if paused == nil { paused = applier.backups.pause(in: state) }
         applier.commit()
         applier.prepareFlush()
         if let failure = applier.failure { throw failure }

@@ -175,6 +175,12 @@ extension BackupState {
     (next, run, failure) = (.max, nil, nil)
     return schedule
   }
+
+  /// Makes the first backup of a new cluster due at once, unless the schedule was paused before.
+  package mutating func startOver() {
+    let due = isPaused ? UInt64.max : run?.begin ?? success?.time ?? next
+    if pause() != nil { next = due }
+  }
 }
 
 // MARK: - Splitting

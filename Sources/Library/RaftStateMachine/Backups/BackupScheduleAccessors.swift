@@ -7,18 +7,18 @@ package struct BackupScheduleAccessors<Machine: StateMachine>: Sendable {
   package let command: @Sendable (BackupChange) -> Machine.Command
   package let query: Machine.Query
   package let state: @Sendable (Machine.Answer) -> BackupState
-  /// Pauses the schedule in a stored state, and returns it.
-  package let pause: @Sendable (MachineState) -> BackupState.Schedule?
+  /// Changes the backup state in a stored state.
+  package let edit: @Sendable (MachineState, (inout BackupState) -> Void) -> Void
   /// Returns whether an encoded command is one that even an idle cluster proposes.
   package let isHousekeeping: @Sendable (ByteReader) -> Bool
 
   package init(
     command: @escaping @Sendable (BackupChange) -> Machine.Command, query: Machine.Query,
     state: @escaping @Sendable (Machine.Answer) -> BackupState,
-    pause: @escaping @Sendable (MachineState) -> BackupState.Schedule?,
+    edit: @escaping @Sendable (MachineState, (inout BackupState) -> Void) -> Void,
     isHousekeeping: @escaping @Sendable (ByteReader) -> Bool
   ) {
     self.isHousekeeping = isHousekeeping
-    (self.command, self.query, self.state, self.pause) = (command, query, state, pause)
+    (self.command, self.query, self.state, self.edit) = (command, query, state, edit)
   }
 }

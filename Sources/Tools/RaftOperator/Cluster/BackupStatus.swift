@@ -119,16 +119,21 @@ extension ClusterReport {
     guard backup.place != nil else {
       return backup.options["to"]?.string.map { ["The backups to \($0) have been turned off."] } ?? []
     }
-    if backup.isPaused {
-      let resume = Words.command("raftnode", "backup", "now", "--ip", askedAt)
-      return ["Backups are paused since the restore. To resume them: \(resume)"]
-    }
+    if backup.isPaused { return [] }
     guard let age = backup.age else { return ["There is no complete backup yet."] }
     return ["The last good backup is \(Words.time(age)) old."]
   }
 
   var problemsOfBackups: [Problem] {
-    guard let backup, let place = backup.place, !backup.isPaused else { return [] }
+    guard let backup, let place = backup.place else { return [] }
+    guard !backup.isPaused else {
+      return [
+        Problem(
+          .backupLate, at: nil, "The backups to \(place) are paused.",
+          advice: "Unless this cluster is only a trial of a restore, resume them:",
+          commands: [Words.command("raftnode", "backup", "now", "--ip", askedAt)])
+      ]
+    }
     let test = [Words.command("raftnode", "backup", "test", "--ip", askedAt)]
     if backup.isFailing, let failure = backup.failure {
       return [

@@ -38,8 +38,12 @@ package struct RestoreSource: Hashable, Sendable {
 
   /// Creates the data directory of the only voter of a new cluster. A download goes next to it.
   ///
-  /// - Parameter destination: Where the node's own backups go, if it declares that.
-  package func restore(into volume: String, at address: String, backingUpTo destination: String?) throws {
+  /// - Parameters:
+  ///   - destination: Where the node's own backups go, if it declares that.
+  ///   - continuesBackups: Whether the backup's schedule goes on, instead of being paused.
+  package func restore(
+    into volume: String, at address: String, backingUpTo destination: String?, continuesBackups: Bool
+  ) throws {
     TemporaryFileCleanup.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
     let source = try PointInTimeRestoreSource.reading(self.source) {
@@ -68,6 +72,8 @@ package struct RestoreSource: Hashable, Sendable {
         throw StoppedNodeDirectoryError.unfit(
           "\(source) is the backup of a custom state machine, not of a key-value node")
       }
+      var saved = saved
+      saved.continuesBackups = continuesBackups
       _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(bootstrapAt: address))
     }
     past.tellMoment()
