@@ -123,7 +123,7 @@ package struct ImportCommand: OperatorCommand {
   }
 
   package func perform() throws {
-    for name in [into, backup.keys.namespace] { try node.checkIsUnambiguous(name) }
+    try node.checkIsUnambiguous(into ?? backup.keys.namespace)
     if BackupImport.takes(source) { return try backup.perform(from: source, into: node, namespace: into) }
     let line = ProgressLine()
     defer { line.end() }

@@ -37,6 +37,8 @@ package struct ProvisionFile: Sendable {
   package private(set) var restrictsDefault = false
   /// The parts of the file that may not do what their author meant, each with its line.
   package private(set) var warnings: [String] = []
+  /// The users and settings whose lines name their namespace as ``NamespaceZero``.
+  private(set) var itemsOfNamespaceZero: Set<ProvisionItemKey> = []
   private var removesDefault = false
   private var limitedNamespaces: Set<Bytes> = []
   /// This file and those of the passwords, as they were read.
@@ -118,7 +120,8 @@ package struct ProvisionFile: Sendable {
       warnings.append("maxmemory is only \(change.number) bytes; if you meant more, add a unit, as in 256mb")
     }
     if let name = line.scope.name {
-      return try add(NamespaceSettingChange(change.setting, of: Bytes(name.utf8), to: change.number))
+      return try add(
+        NamespaceSettingChange(change.setting, of: Bytes(name.utf8), to: change.number), in: line.scope)
     }
     guard !settings.contains(where: { $0.setting == change.setting }) else {
       throw UsageError("\(change.setting.name) is declared twice")
@@ -133,10 +136,13 @@ package struct ProvisionFile: Sendable {
     let (settings, name) = (
       try line.scope.settingsToReset(line.words.first), Bytes((line.scope.name ?? "").utf8)
     )
-    for setting in settings { try add(NamespaceSettingChange(setting, of: name, to: nil)) }
+    for setting in settings { try add(NamespaceSettingChange(setting, of: name, to: nil), in: line.scope) }
   }
 
-  private mutating func add(_ change: NamespaceSettingChange) throws(UsageError) {
+  private mutating func add(_ change: NamespaceSettingChange, in scope: NamespaceOption) throws(UsageError) {
+    if scope.namespace == NamespaceZero.name {
+      itemsOfNamespaceZero.insert(.setting(change.setting, of: change.namespace))
+    }
     let earlier = namespaceSettings.firstIndex {
       $0.setting == change.setting && $0.namespace == change.namespace
     }
@@ -168,6 +174,7 @@ package struct ProvisionFile: Sendable {
     }
     var user = try DeclaredUser(line.account.name, passwords: passwords)
     try user.add(role: line.account.rules, rulesIfConfined: line.account.rulesIfConfined)
+    if line.account.namespace == NamespaceZero.name { itemsOfNamespaceZero.insert(.user(user.name)) }
     try add(user)
   }
 

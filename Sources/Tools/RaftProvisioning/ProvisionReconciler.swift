@@ -127,12 +127,17 @@ actor ProvisionReconciler {
         plan.outcome.changed = changed
         return plan.outcome
       }
+      let ambiguous = try await ambiguousItems(among: plan.applied)
       if plan.appliesUsers {
-        if !plan.users.isEmpty, try await !cluster.make(.users(plan.users)) { continue }
+        // The other users don't wait, because their changes may be revocations.
+        let users = plan.users.filter { !ambiguous.contains(.user($0.name)) }
+        if !users.isEmpty, try await !cluster.make(.users(users)) { continue }
+        guard users.count == plan.users.count else { throw NamespaceZero.refusal(in: .cluster) }
         (usersAppliedTo, isStarting, late) = (node.cluster, false, [])
         await afterUsers()
       }
       if plan.appliesRest {
+        guard ambiguous.isEmpty else { throw NamespaceZero.refusal(in: .cluster) }
         try await applySettings(of: plan.changes)
         for change in plan.changes.backups { try await cluster.make(.backup(change)) }
         appliedTo = node.cluster
@@ -140,6 +145,15 @@ actor ProvisionReconciler {
       // The next round finds the changes in effect, and records them as current. The cluster might have refused them.
       changed = plan.applied.union(changed ?? [])
     }
+  }
+
+  /// Returns the changes whose namespace has two meanings. A line that is in effect already is none of them. Otherwise, a client
+  /// that stores one key could keep every node from serving after its next start.
+  private func ambiguousItems(among changes: Set<ProvisionItemKey>) async throws -> Set<ProvisionItemKey> {
+    let items = changes.intersection(file.itemsOfNamespaceZero)
+    guard !items.isEmpty else { return [] }
+    let answer = try await cluster.answer(.by(.keyHolder, NamespaceZero.query), .linearizable)
+    return NamespaceZero.hasKeys(in: answer) ? items : []
   }
 
   private func plan(for node: ProvisioningNodeInfo, _ consistency: ReadConsistency) async throws -> Plan {

@@ -128,7 +128,7 @@ struct BackupImport: ParsableArguments {
     if !moment.isGiven, namespace == nil { try PointInTimeRestoreSource.checkIsForeign(source, to: node) }
     let past = try PointInTimeRestoreSource(source, at: moment, beside: nil, awaiting: node, skew: clock)
     defer { past.copy.remove() }
-    try past.examine(observe: nil) { machine in
+    try past.examine(for: keys, observe: nil) { machine in
       past.tellMoment()
       let machine = past.corrected(machine)
       let age = Self.age(past.time, by: clock)

@@ -15,7 +15,7 @@ package struct NamespaceOption: ParsableArguments {
 
   @Option(
     name: .shortAndLong, help: "The namespace, or the number of a database. (default: the whole cluster)")
-  var namespace: String?
+  package var namespace: String?
 
   package init() {}
 

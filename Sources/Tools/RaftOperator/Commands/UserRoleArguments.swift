@@ -8,7 +8,7 @@ package struct UserRoleArguments: ParsableArguments {
   @Option(
     name: .shortAndLong,
     help: "The only namespace that the user may use. (default: those that it has; all for a new user)")
-  var namespace: String?
+  package var namespace: String?
   @Argument(help: "The name.") package var name: String
 
   package init() {}

@@ -145,7 +145,7 @@ struct HistoryCommand: OperatorCommand {
       defer { past.copy.remove() }
       let first = CalendarTime.text(milliseconds: max(start, base.time))
       do {
-        try past.examine(observe: observe) { _ in }
+        try past.examine(for: keys, observe: observe) { _ in }
         fflush(nil)
         let span = start > replay.reached.time ? "the log archive ends at" : "searched from \(first) to"
         StandardError.write("raftnode: changes: \(count); \(span) \(replay.reachedText)")

@@ -214,12 +214,37 @@ package struct PointInTimeRestoreSource {
   }
 
   /// Rebuilds the keys in a temporary directory, because they may not fit into memory.
+  ///
+  /// - Parameter keys: The user's choice, whose namespace must be unambiguous throughout the replay.
   package func examine(
-    observe: SavedSnapshot.Observer<KeyValueMachine>?, preview: SavedSnapshot.Preview<KeyValueMachine>? = nil,
+    for keys: KeyFilterOptions?, observe: SavedSnapshot.Observer<KeyValueMachine>?,
+    preview: SavedSnapshot.Preview<KeyValueMachine>? = nil, _ body: (KeyValueMachine) throws -> Void
+  ) throws {
+    guard keys?.namespace == NamespaceZero.name else { return try rebuild(observe, preview, body) }
+    var isAmbiguous = false
+    let check: (KeyValueMachine) throws -> Void = {
+      isAmbiguous = NamespaceZero.hasKeys(in: $0.read(NamespaceZero.query))
+      if isAmbiguous { throw NamespaceZero.refusal(in: .backup) }
+    }
+    let checkedPreview: SavedSnapshot.Preview<KeyValueMachine> = { machine, revision in
+      try check(machine)
+      try preview?(machine, revision)
+    }
+    do {
+      try rebuild(observe, checkedPreview) { machine in
+        try check(machine)
+        try body(machine)
+      }
+    } catch {
+      // The replay reports any error of a preview as a failure of its store.
+      throw isAmbiguous ? NamespaceZero.refusal(in: .backup) : error
+    }
+  }
+
+  private func rebuild(
+    _ observe: SavedSnapshot.Observer<KeyValueMachine>?, _ preview: SavedSnapshot.Preview<KeyValueMachine>?,
     _ body: (KeyValueMachine) throws -> Void
-  )
-    throws
-  {
+  ) throws {
     let folder = FetchedBackup.path(beside: nil)
     TemporaryFileCleanup.add(folder)
     defer { TemporaryFileCleanup.remove(folder) }

@@ -151,7 +151,7 @@ package final class UndoPlan {
     }
     let preview: SavedSnapshot.Preview<KeyValueMachine> = { [self] in belongings.preview($0, before: $1) }
     do {
-      try past.examine(observe: observe, preview: preview) { _ in }
+      try past.examine(for: choice, observe: observe, preview: preview) { _ in }
     } catch {
       guard let gap = replay.failure, gap.code == LogArchive.gapCode else { throw error }
       let text = "the log archive is unreadable after \(replay.reachedText): \(gap)"
@@ -214,7 +214,7 @@ package final class UndoPlan {
         try read(stops.removeFirst().stop, in: machine.dated(by: offset))
       }
     }
-    try past.examine(observe: nil, preview: preview) { try preview($0, .max) }
+    try past.examine(for: nil, observe: nil, preview: preview) { try preview($0, .max) }
   }
 
   private func read(_ stop: ReadBeforeRevision, in machine: KeyValueMachine) throws {

@@ -91,7 +91,7 @@ private struct RestoreTestReport {
       return notes.append("the data belongs to a custom state machine, so only its checksums were verified")
     }
     var keys = 0
-    try past.examine(observe: nil) { keys = $0.keyspace.figures.keys }
+    try past.examine(for: nil, observe: nil) { keys = $0.keyspace.figures.keys }
     restored = "\(TextFormatting.count(keys, "key")), as of \(past.momentText)"
   }
 
