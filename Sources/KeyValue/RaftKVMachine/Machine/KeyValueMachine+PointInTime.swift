@@ -17,6 +17,8 @@ package struct DumpedKey: Sendable {
   package let expiry: UInt64?
   /// Whether ordinary commands of Redis can create the value.
   package let isDivisible: Bool
+  /// Whether it is one of the ``LeasedKeys``.
+  package let isLeased: Bool
 
   /// The fields, if the value is a hash whose fields expire. Redis can't read such a dump.
   package var expiringFields: [RDBValueItem]? { ExpiringHashDump.items(of: dump) }
@@ -27,6 +29,7 @@ extension DumpedKey: ByteCodable {
     for field in [namespace, name, json] { writer.write(field) }
     writer.write(expiry ?? 0)
     writer.write(isDivisible)
+    writer.write(isLeased)
     writer.writeRaw(dump)
   }
 
@@ -34,6 +37,7 @@ extension DumpedKey: ByteCodable {
     (namespace, name, json) = (try reader.readBytes(), try reader.readBytes(), try reader.readBytes())
     let time = try reader.readUInt64()
     (expiry, isDivisible) = (time == 0 ? nil : time, try reader.readBool())
+    isLeased = try reader.readBool()
     dump = try reader.readRaw(reader.remaining)
   }
 }
@@ -55,6 +59,14 @@ extension KeyValueMachine {
     }
   }
 
+  /// Returns whether a key is one of the ``LeasedKeys``.
+  package func isLeased(_ key: Bytes, in namespace: Bytes) -> Bool {
+    guard !LeasedKeys.isOfLock(key) else { return true }
+    let stored = KeyLayout.storedKey(namespace: namespace, key: key)
+    guard let (header, _) = keyspace.backend.head(of: stored), header.expiry != nil else { return false }
+    return OutageProtectedRenewableKeys.contain(stored, with: header, in: keyspace.backend)
+  }
+
   /// Returns a key with its value, whatever the users may read; nil if it is absent.
   package func savedKey(_ key: Bytes, in namespace: Bytes) throws -> DumpedKey? {
     guard let head = savedHead(of: key, in: namespace) else { return nil }
@@ -72,7 +84,7 @@ extension KeyValueMachine {
     }
     return DumpedKey(
       namespace: namespace, name: key, dump: dump, json: json ?? [], expiry: head.expiry,
-      isDivisible: head.kind != .json && head.kind != .bloomFilter)
+      isDivisible: head.kind != .json && head.kind != .bloomFilter, isLeased: isLeased(key, in: namespace))
   }
 
   /// Visits the keys that haven't expired, in the order of their namespaces. No limit on work applies.

@@ -198,6 +198,11 @@ struct BackupImport: ParsableArguments {
     for case (let item, .refused(let reason)) in tally.items ?? [] {
       StandardError.write("raftnode: not imported: \(item.title): \(reason)")
     }
+    if tally.leases > 0 {
+      StandardError.write(
+        "raftnode: left out: \(TextFormatting.count(tally.leases, "key")) of locks and registrations, which only their holders change"
+      )
+    }
     print(json ? tally.json : tally.text)
     var conflicts = tally.conflictCount > 0 ? [TextFormatting.count(tally.conflictCount, "key")] : []
     if !tally.itemsLeftAlone.isEmpty { conflicts.append(NamespaceItem.count(tally.itemsLeftAlone)) }

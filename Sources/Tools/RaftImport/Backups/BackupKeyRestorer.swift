@@ -44,9 +44,9 @@ final class BackupKeyRestorer {
   }
 
   func add(_ key: KeyStateToRestore) throws {
+    guard var key = key.sparingLeases else { return tally.countLease() }
     // Counter-example to comparing it first: the accident increments a counter, and a client decrements it.
     guard !key.isUncertain else { return tally.count(key, as: .leftAlone) }
-    var key = key
     if key.value?.expiry ?? .max <= clock.now {
       tally.note(.expired, key)
       // Counter-example to removing it without a condition: a client has renewed that session since.

@@ -26,6 +26,8 @@ struct RestoreTally {
   let isDryRun: Bool
   let isUndo: Bool
   private(set) var (changed, unchanged, failed) = (0, 0, 0)
+  /// The number of keys of locks and registrations, which no import changes.
+  private(set) var leases = 0
   private var actions: [Action: Int] = [:]
   /// The number of keys that differ, in each namespace.
   private var namespaces: [Bytes: Int] = [:]
@@ -58,6 +60,8 @@ struct RestoreTally {
     actions[action, default: 0] += 1
     if self[action] <= 5 { examples.append((action, key.namespace, key.name)) }
   }
+
+  mutating func countLease() { leases += 1 }
 
   mutating func count(_ key: KeyStateToRestore, as outcome: Outcome) {
     switch outcome {

@@ -14,6 +14,7 @@ package struct KeyStateToRestore {
     /// The version; 0 if the key was absent.
     package var version: UInt64 = 0
     package var expiry: UInt64?
+    var isLeased = false
     /// The digest of the dump, where the version isn't enough. The groups of a stream change without it, and only JSON
     /// tells versions, which needs a namespace that is text.
     var digest: Bytes?
@@ -40,6 +41,17 @@ package struct KeyStateToRestore {
   package var dependency: NamespaceAndKey?
 
   package var id: NamespaceAndKey { NamespaceAndKey(namespace: namespace, name: name) }
+
+  /// Returns the state in which ``LeasedKeys`` count as absent, as they do for a revert; nil if the key must stay as it is.
+  package var sparingLeases: KeyStateToRestore? {
+    guard !LeasedKeys.isOfLock(name), trace?.isLeased != true else { return nil }
+    guard value?.isLeased == true else { return self }
+    // All that is left to do is to remove an ordinary value that an accident has put in its place.
+    guard trace?.version ?? 0 > 0, later == nil else { return nil }
+    var key = self
+    key.value = nil
+    return key
+  }
 }
 
 extension KeyStateToRestore {
@@ -52,7 +64,8 @@ extension KeyStateToRestore.StateBeforeUndo {
   /// Returns nil if the key is absent.
   init?(of key: UndoKeyChangeTracker.Key, in machine: KeyValueMachine) throws {
     guard let head = machine.savedHead(of: key.name, in: key.namespace) else { return nil }
-    self.init(version: head.version, expiry: head.expiry)
+    self.init(
+      version: head.version, expiry: head.expiry, isLeased: machine.isLeased(key.name, in: key.namespace))
     guard head.kind == .stream || String(validating: key.namespace, as: UTF8.self) == nil else { return }
     digest = try machine.savedKey(key.name, in: key.namespace).map {
       SHA256Digest.of(DumpCommands.comparable($0.dump))
