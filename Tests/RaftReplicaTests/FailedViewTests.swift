@@ -66,7 +66,9 @@ struct FailedViewTests {
       _ machine: inout Lookup, _ query: Bytes, at moment: ReadContext,
       into result: inout Result<Bool, ReplicaError>
     ) -> BoundedReadResult { .tooLong }
-    func detach(_ machine: Lookup, in view: MachineStateView?, for long: BackgroundQueryHandle)
+    func detach(
+      _ machine: Lookup, for query: Lookup.Query, in view: MachineStateView?, as long: BackgroundQueryHandle
+    )
       -> Lookup
     {
       Lookup(view: view)

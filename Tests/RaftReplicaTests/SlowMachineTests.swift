@@ -98,7 +98,9 @@ private final class SumShortcuts: MachineFastPaths {
     result = .success(machine.read(query))
     return .answered
   }
-  func detach(_ machine: GatedSum, in view: MachineStateView?, for long: BackgroundQueryHandle)
+  func detach(
+    _ machine: GatedSum, for query: GatedSum.Query, in view: MachineStateView?, as long: BackgroundQueryHandle
+  )
     -> GatedSum
   {
     machine

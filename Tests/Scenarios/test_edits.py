@@ -1,12 +1,17 @@
 """An edit never destroys what it doesn't name."""
 
 import json
+import shutil
 import threading
+from contextlib import closing, contextmanager
+from urllib.request import urlopen
 
 import pytest
 from harness.cluster import Cluster, eventually
+from harness.place import Place
 from harness.shell import Shell
 from harness.web import KeyClient
+from test_client_failover import FaultyNode
 
 APP = '{"host":"db1","size":5}'
 
@@ -21,6 +26,17 @@ def node(raftnode):
 def shell(raftnode, node, tmp_path):
     with Shell(raftnode, tmp_path, [node.port]) as started:
         started.environment["AWS_EC2_METADATA_DISABLED"] = "true"
+        yield started
+
+
+@pytest.fixture
+def place(raftnode):
+    """The destination of a running cluster that archives its log."""
+    with Cluster(raftnode, 1, arguments=["--cluster-name", "shop"]) as cluster:
+        started = Place(cluster)
+        started.run("put", "stage", "first")
+        started.start_archive()
+        started.await_stored()
         yield started
 
 
@@ -202,6 +218,29 @@ def test_a_revert_ignores_the_versions_that_a_lock_got_at_level_12(raftnode):
             assert client.insist({"type": "revert", "prefix": "", "to": held})["reverted"] == 0
 
 
+@pytest.mark.parametrize("way", ["undo", "before"])
+def test_an_import_from_backups_leaves_locks_and_registrations_alone(place, way):
+    def put(key, value, **more):
+        return client.insist({"type": "put", "key": key, "value": value, "version": True} | more)["version"]
+
+    leased = {"job#raftnode.lock": {"ttl": 600}, "web": {"ttl": 600, "renewable": True}}
+    with place.cluster.nodes[0].json() as client:
+        for key, more in leased.items():
+            put(f"passed/{key}", "first", **more)
+            put(f"ended/{key}", "first", **more)
+        accident = put("stage", "damaged")
+        for key, more in leased.items():
+            put(f"passed/{key}", "second", **more)
+            put(f"taken/{key}", "second", **more)
+            client.insist({"type": "delete", "key": f"ended/{key}"})
+        place.await_stored()
+        moment = ["--undo", f"{accident}-latest"] if way == "undo" else ["--before", accident]
+        notes = place.run("import", place.address, "--namespace", "default", *moment).stderr
+        found = {item["key"]: item["value"] for item in client.insist({"type": "scan"})["data"]}
+    assert found == {"stage": "first"} | {f"{how}/{key}": "second" for how in ["passed", "taken"] for key in leased}
+    assert "of locks and registrations" in notes
+
+
 # Names
 
 
@@ -240,6 +279,60 @@ def test_each_meaning_of_0_can_be_reached(shell):
     assert "keys: 1" in shell.run("raftnode namespaces show 0")
 
 
+def test_the_name_0_is_ambiguous_in_backups_that_have_used_it(place, tmp_path):
+    saved = tmp_path / "saved"
+    place.run("put", "stage", "other", "-n", 0)
+    place.run("snapshot", "save", saved)
+    with place.cluster.nodes[0].json() as client:
+        accident = client.insist({"type": "delete", "key": "stage", "namespace": "0", "version": True})["version"]
+    place.run("put", "stage", "kept")
+    place.await_stored()
+    for words in [
+        ["import", saved],
+        ["import", saved, "--into", "copy"],
+        ["import", place.address, "--before", accident],
+        ["import", place.address, "--undo", f"{accident}-latest"],
+        ["history", place.address],
+        ["history", "--archive"],
+    ]:
+        errors = place.run(*words, "--namespace", 0, status=64).stderr
+        assert all(part in errors for part in ["ambiguous", "write default", "leave out --namespace"])
+    assert place.run("get", "stage").stdout == '"kept"\n'
+
+
+def test_a_backup_without_the_name_0_is_unambiguous(shell):
+    shell.run("raftnode put k kept; raftnode snapshot save saved; raftnode put k other -n 0")
+    assert shell.run("raftnode import saved -n 0 --into copy >/dev/null 2>&1; raftnode get k -n copy") == '"kept"\n'
+
+
+@pytest.mark.parametrize(
+    "line", ["config set keep-versions 3 -n 0", "user add team --role read -n 0 --password-file password"]
+)
+def test_a_provision_file_changes_nothing_by_the_ambiguous_name_0(raftnode, tmp_path, line):
+    def declare(text):
+        (tmp_path / "draft").write_text(text.replace("file password", f"file {tmp_path}/password"))
+        (tmp_path / "draft").replace(file)
+
+    def state():
+        return operator.run("namespaces", "show", "default", "--json").stdout
+
+    file, applied = tmp_path / "provision", "config set maxmemory 8mb -n 0\n"
+    (tmp_path / "password").write_text("secret")
+    declare(applied)
+    with Cluster(raftnode, 1, arguments=["--provision", str(file)]) as cluster:
+        operator, node = Place(cluster), cluster.nodes[0]
+        operator.run("put", "k", "other", "-n", 0)
+        node.stop()
+        cluster.start()
+        operator.run("put", "k", "served")
+        before = state()
+        declare(applied + line)
+        eventually("the node refuses the line", lambda: "write default" in operator.run("status", status=(0, 1)).stdout)
+        assert state() == before
+        declare(applied + line.replace("-n 0", "-n default"))
+        eventually("the other name works", lambda: state() != before)
+
+
 # Exports
 
 VALUES = ["false", '"false"', "1.50", "7", '"7"', "null", '"\\ud800"', "[1e999]", '{"a":[]}']
@@ -267,36 +360,129 @@ def test_an_export_comes_back_with_equal_values(node, shell, is_owner, option):
         assert int(redis.insist("TTL", "expiring").text) > 0
 
 
-def test_an_owners_export_is_of_one_moment(node, shell):
-    become_owner(node, shell)
+@contextmanager
+def team(node):
+    with node.redis() as redis:
+        redis.insist("AUTH", "team", "secret")
+        yield redis
+
+
+@contextmanager
+def repeating(node, *commands):
+    """Runs commands as the owner, again and again."""
     is_over = threading.Event()
 
-    def rename():
+    def repeat():
         while not is_over.is_set():
-            redis.insist("RENAME", "a", "z")
-            redis.insist("RENAME", "z", "a")
+            for command in commands:
+                redis.insist(*command)
 
-    with node.redis() as redis:
-        redis.insist("AUTH", "team", "secret")
-        redis.insist("MSET", "a", 1, *(word for number in range(1100) for word in (f"m{number}", 1)))
-        renamer = threading.Thread(target=rename)
-        renamer.start()
+    with team(node) as redis:
+        thread = threading.Thread(target=repeat)
+        thread.start()
         try:
-            counts = [json.loads(shell.run(f"raftnode export {run}.rdb --json"))["keys"] for run in range(8)]
+            yield
         finally:
             is_over.set()
-            renamer.join()
-    assert counts == [1101] * 8
+            thread.join()
 
 
-def test_an_owners_export_says_if_it_needs_several_reads(node, shell):
+def export_in_pages(node, shell):
+    """Makes an owner whose keys, besides those of the test, don't fit into one reply."""
     shell.run("raftnode config set reply-limit 1mb -n shop")
     become_owner(node, shell)
+    with team(node) as redis:
+        redis.pipeline(["SET", f"m{number}", "x" * 30_000] for number in range(100))
+
+
+@contextmanager
+def exported(node, shell, name):
+    """Exports as the owner, and yields a client of a copy."""
+    shell.run(f"raftnode export {name}.rdb")
+    shell.run(f"env -u RAFTNODE_USER -u RAFTNODE_PASSWORD raftnode import {name}.rdb --into 1 --flush")
+    with node.redis() as copy:
+        copy.insist("SELECT", 1)
+        yield copy
+
+
+@pytest.mark.parametrize("store", ["memory", "database"])
+def test_an_owners_export_is_of_one_moment_beyond_its_limits(raftnode, tmp_path, store):
+    step = """
+        local from, to = 'a', 'z'
+        if redis.call('EXISTS', from) == 0 then from, to = to, from end
+        redis.call('RENAME', from, to)
+        redis.call('HINCRBY', 'b', 'steps', 1)
+        redis.call('INCR', 'y')
+        redis.call('INCR', 'm' .. math.random(0, 99) .. '.' .. math.random(0, 9))"""
+    with Cluster(raftnode, 1, store=store) as cluster, Shell(raftnode, tmp_path, [cluster.nodes[0].port]) as shell:
+        node = cluster.nodes[0]
+        export_in_pages(node, shell)
+        with team(node) as redis:
+            redis.insist("SET", "a", 1)
+            redis.insist("EVAL", step, 0)
+        with repeating(node, ["EVAL", step, 0]):
+            for run in range(3):
+                with exported(node, shell, run) as copy:
+                    spread = [item.text for item in copy.insist("KEYS", "m*.*").items]
+                    total = sum(int(item.text) for item in copy.insist("MGET", *spread).items)
+                    assert int(copy.insist("HGET", "b", "steps").text) == int(copy.insist("GET", "y").text) == total
+                    assert int(copy.insist("DBSIZE").text) == 103 + len(spread)
+
+
+def test_an_owners_export_has_the_consumer_groups_of_its_moment(node, shell):
+    export_in_pages(node, shell)
+    with team(node) as redis:
+        redis.insist("XADD", "a", "1-1", "job", 1)
+        redis.insist("XGROUP", "CREATE", "a", "workers", 0)
+        redis.insist("XREADGROUP", "GROUP", "workers", "ann", "STREAMS", "a", ">")
+        redis.insist("SET", "z", 1)
+    step = "redis.call('XCLAIM', 'a', 'workers', 'ann', 0, '1-1'); redis.call('INCR', 'z')"
+    with repeating(node, ["EVAL", step, 0]), exported(node, shell, "all") as copy:
+        deliveries = copy.insist("XPENDING", "a", "workers", "-", "+", 1).items[0].items[3]
+        assert deliveries.text == copy.insist("GET", "z").text
+
+
+FILL = [["SET", key, "x" * 600_000] for key in "ab"]
+
+
+@pytest.mark.parametrize("disturbance", [[["FLUSHDB"], *FILL], [["EXPIRE", key, 1000] for key in "ab"]])
+def test_an_owners_export_that_writers_outrun_leaves_no_file(node, shell, disturbance):
+    class Disturbed(FaultyNode):
+        """Changes both keys before each page, which has room for only one."""
+
+        def relay(self, line):
+            if b'"export"' in line:
+                redis.pipeline(disturbance)
+            return super().relay(line)
+
+    shell.run("raftnode config set reply-limit 1mb -n shop")
+    become_owner(node, shell)
+    with team(node) as redis, closing(Disturbed(node, lambda _: None)) as relay:
+        redis.pipeline(FILL)
+        assert "nothing was exported" in shell.run(f"raftnode export all.rdb --ip {relay.address}", 75)
+    assert not list(shell.folder.glob("all.rdb*"))
+
+
+def test_an_owner_exports_no_other_namespace(node, shell):
+    become_owner(node, shell)
+    with node.json() as client:
+        client.insist({"type": "login", "user": "team", "password": "secret"})
+        assert code(client.ask({"type": "export", "namespace": "other"})) == "forbidden"
+        assert code(client.ask({"type": "export", "cursor": "00"})) == "bad_scan"
+
+
+def test_an_owners_export_names_the_keys_that_it_cannot_read(node, shell):
     with node.redis() as redis:
-        redis.insist("AUTH", "team", "secret")
-        redis.pipeline(["SET", number, "x" * 400_000] for number in range(4))
-    output = shell.run("raftnode export all.rdb")
-    assert "not of one moment" in output and "reply-limit" in output and "4 keys" in output
+        redis.insist("SELECT", "shop")
+        redis.insist("MSET", "a", 1, "big", "x" * 2_000_000, "c", 1, "hidden", 1)
+    shell.run("raftnode config set reply-limit 1mb -n shop")
+    become_owner(node, shell)
+    with team(node) as redis:
+        redis.insist("FUNCTION", "LOAD", "#!lua name=own\nredis.register_function('f', function() return 1 end)")
+    with node.redis() as redis:
+        redis.insist("ACL", "SETUSER", "team", "resetkeys", "~[a-c]*")
+    output = shell.run("raftnode export all.rdb", 1)
+    assert all(words in output for words in ["big", "reply-limit", "hidden", "2 keys, 1 library", "not exported: 2"])
 
 
 # Options and fields
@@ -400,3 +586,86 @@ def test_many_erasures_uncover_no_value(node):
             client.insist({"type": "erase_versions", "key": key})
         client.insist({"type": "watch", "key": "k0", "from": start})
         assert code(json.loads(client.read_line())) == "compacted"
+
+
+# Restores
+
+
+@contextmanager
+def restored(place, *options):
+    """Runs a cluster with the name and the address of the one whose destination it restores."""
+    former = place.cluster.nodes[0]
+    arguments = ["--cluster-name", "shop", "--restore-from", place.address, *options]
+    with Cluster(former.executable, 1, ports=[former.port], arguments=arguments, starts=False) as cluster:
+        cluster.nodes[0].start()
+        yield Place(cluster)
+
+
+def await_own_backup(operator):
+    own = operator.cluster.await_leader().status()["cluster"]
+    eventually("it has a backup", lambda: (operator.state()["last"] or {"name": ""})["name"].startswith(own), 20)
+    return own
+
+
+def await_restore(operator):
+    eventually("the restore ends", lambda: "restored; starting" in operator.cluster.nodes[0].log, 30)
+    operator.cluster.nodes[0].await_ready()
+
+
+def test_backups_go_on_after_a_restore(place):
+    place.cluster.kill()
+    for found, stage in [("first", "second"), ("second", "third")]:
+        with restored(place) as operator:
+            await_restore(operator)
+            assert operator.run("get", "stage").stdout == f'"{found}"\n'
+            await_own_backup(operator)
+            operator.run("put", "stage", stage)
+            operator.await_stored()
+
+
+def test_no_restore_takes_a_drill_for_the_successor_of_an_idle_cluster(place):
+    first = place.cluster.nodes[0].status()["cluster"]
+    place.cluster.kill()
+    with restored(place) as drill:
+        await_restore(drill)
+        drill.run("backup", "now")
+        own = await_own_backup(drill)
+    place.cluster.start()
+    last = place.state()["last"]
+    eventually("the idle cluster makes a backup", lambda: place.state()["last"] != last, 90)
+    place.cluster.kill()
+    with restored(place) as operator:
+        node = operator.cluster.nodes[0]
+        assert node.await_end() == 64 and all(f"{place.address}/{each}" in node.log for each in [first, own])
+    shutil.rmtree(place.folder / own)
+    with restored(place) as operator:
+        await_restore(operator)
+
+
+def test_a_restore_to_an_earlier_moment_reports_its_paused_backups(place):
+    backup = place.state()["last"]["name"]
+    place.cluster.kill()
+    with restored(place, "--restore-at", backup.rpartition("/")[2]) as operator:
+        await_restore(operator)
+        report = operator.run("status", status=1).stdout
+        assert "raftnode backup now" in report and "No problems found" not in report
+        with urlopen(f"http://{operator.cluster.nodes[0].address}/health") as page:
+            assert b"backup_late" in page.read()
+        assert len(list(place.folder.iterdir())) == 1
+        operator.run("backup", "now")
+        await_own_backup(operator)
+        eventually("the problem ends", lambda: operator.run("status", status=(0, 1)).returncode == 0)
+
+
+@pytest.mark.parametrize("declared", ["off", "elsewhere"])
+def test_a_declared_schedule_takes_the_place_of_a_restored_one(place, tmp_path, declared):
+    (tmp_path / "own").mkdir()
+    destination = "off" if declared == "off" else (tmp_path / "own").as_uri()
+    (tmp_path / "provision").write_text(f"backup schedule {destination}")
+    place.cluster.kill()
+    with restored(place, "--provision", str(tmp_path / "provision")) as operator:
+        await_restore(operator)
+        if declared != "off":
+            await_own_backup(operator)
+        assert operator.state()["to"] == (None if declared == "off" else destination)
+    assert len(list(place.folder.iterdir())) == 1

@@ -30,10 +30,11 @@ package protocol MachineFastPaths<Machine>: AnyObject {
   var tick: Machine.Command? { get }
   /// Returns true only if the command's encoding is certain to be decodable. The node then spares itself the trial.
   func isSurelyReadable(_ command: Machine.Command) -> Bool
-  /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
+  /// Returns a copy on which another thread can run a query while the machine changes. If the machine's state is stored, the copy
   /// must read from the view.
-  func detach(_ machine: Machine, in view: MachineStateView?, for long: BackgroundQueryHandle)
-    -> Machine
+  func detach(
+    _ machine: Machine, for query: Machine.Query, in view: MachineStateView?, as long: BackgroundQueryHandle
+  ) -> Machine
   /// Returns the stored records that a command will probably read.
   func wantedRecords(of command: Machine.Command) -> [PrefetchRequest]
   /// Returns the stored records that a query will probably read.

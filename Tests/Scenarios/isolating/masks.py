@@ -28,6 +28,8 @@ INFO_FIELDS = "|".join(
 INFO_PARTS = r"\b(usec|usec_per_call|avg_ttl)=[\d.]+"
 # Revisions, sessions and times. `more` says whether two writes have the same revision.
 JSON_FIELDS = {"version", "index", "from", "oldest", "session", "ttl", "age", "more", "revision", "time"}
+# The page of an export holds dumps.
+JSON_FIELDS |= {"page"}
 # Waits, and rates over the last seconds.
 JSON_FIELDS |= {"longest_wait_us", "wait_us_per_second", "work_us_per_second"}
 # The replies that describe the nodes. Only the names of their fields count.

@@ -88,6 +88,7 @@ FIELDS = {
     "diff": "key from | namespace",
     "revert": "key to | namespace",
     "erase_versions": "key | namespace",
+    "export": "| namespace",
     "add_peer": "payload",
     "ping": "",
     "peers": "",

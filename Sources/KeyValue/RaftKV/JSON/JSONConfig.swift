@@ -106,6 +106,7 @@ extension JSONWriter {
     if template.kind.isAboutVersions, let reply = replies.first, write(versions: reply, for: template) {
       return
     }
+    if template.kind == .export, let reply = replies.first, write(export: reply, for: template) { return }
     if case .array(let parts)? = replies.first { return write(namespace: parts) }
     let invalid: RequestRefusal.Code = template.kind == .namespace ? .badNamespace : .badConfig
     guard case .error(let text)? = replies.first else { return writeDone(template.kind) }

@@ -98,6 +98,7 @@ struct JSONRequest: Hashable, Sendable {
     case diff
     case revert
     case eraseVersions = "erase_versions"
+    case export
   }
 
   let operation: ClientOperation
@@ -123,7 +124,7 @@ struct JSONRequest: Hashable, Sendable {
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
           + "transfer, session, snapshot, incr, get_path, put_path, merge, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
-          + "history, get_at, diff, revert, erase_versions, config, namespace, site, clock, crash, verify and repair"
+          + "history, get_at, diff, revert, erase_versions, export, config, namespace, site, clock, crash, verify and repair"
       )
     }
     let operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -204,8 +205,8 @@ struct JSONRequestFieldReader: JSONRequestFields {
     case .diff: return try versionOperation(.compare)
     case .revert: return try versionOperation(.revert)
     case .eraseVersions: return try versionOperation(.erase)
-    case .member:
-      return .administer(try administration())
+    case .export: return try export()
+    case .member: return .administer(try administration())
     case .site:
       if let split = try splitChange() { return .administer(split) }
       return .administer(try siteChange())

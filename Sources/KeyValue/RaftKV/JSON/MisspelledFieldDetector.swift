@@ -64,7 +64,7 @@ enum MisspelledFieldDetector {
       else {
         return nil
       }
-    case .get, .getPath, .scan, .watch, .history, .getAt, .diff:
+    case .get, .getPath, .scan, .watch, .history, .getAt, .diff, .export:
       guard hasWarning else { return nil }
       isWrite = false
     case .putPath, .merge, .revert, .eraseVersions: break
@@ -135,6 +135,7 @@ enum MisspelledFieldDetector {
     case .scan: ["namespace", "prefix", "from", "to", "cursor"]
     case .watch: ["namespace", "prefix", "from"]
     case .diff: ["namespace", "to", "cursor"]
+    case .export: ["namespace", "cursor"]
     case .session: ["close"]
     case .lease: ["on"]
     case .transfer: ["addr"]

@@ -70,7 +70,9 @@ extension UserPermissions {
     case .namespaces, .namespacePage:
       try check(.namespaces)
       try checkDatabase(nil)
-    case .run(let calls): try VersionOperation(calls)?.check(self, &meter)
+    case .run(let calls):
+      try VersionOperation(calls)?.check(self, &meter)
+      try ExportQuery(query)?.check(self)
     case .clock, .changed, .messages, .position, .figures, .users, .backups, .by: break
     }
   }

@@ -165,9 +165,14 @@ package final class KeyValueFastPaths: MachineFastPaths {
   package var tick: KeyValueCommand? { .tick }
 
   package func detach(
-    _ machine: KeyValueMachine, in view: MachineStateView?, for long: BackgroundQueryHandle
+    _ machine: KeyValueMachine, for query: KeyValueQuery, in view: MachineStateView?,
+    as long: BackgroundQueryHandle
   ) -> KeyValueMachine {
-    machine.detached(in: view, for: long)
+    var copy = machine.detached(in: view, for: long)
+    if let export = ExportQuery(query), let position = export.cursor?.position {
+      copy.changesForExport = machine.keyspace.history.changedKeys(in: export.namespace, from: position)
+    }
+    return copy
   }
 
   package func correctTime(of machine: inout KeyValueMachine, to offset: LogToWallClockOffset) {

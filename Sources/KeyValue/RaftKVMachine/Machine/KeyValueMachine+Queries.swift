@@ -258,6 +258,7 @@ extension KeyValueMachine {
       // The permissions for its calls are already checked, and paid for.
       return execute(bundle, in: .standalone) { $0.read(other: $1, takesBundle: false) }.reply
     }
+    if let export = ExportQuery(call) { return answer(export: export) }
     let operation = VersionOperation(call)
     guard call.info?.isWrite != true, operation?.isWrite != true else {
       return .error("ERR a command that changes something is proposed, not asked")

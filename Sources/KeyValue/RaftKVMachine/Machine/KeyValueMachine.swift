@@ -46,6 +46,8 @@ public struct KeyValueMachine: StateMachine {
   private(set) var isOutcomePrivate = false
   /// Whether the current query is in the log. Every replica then sees its uses of keys, so none reports them.
   var isReadingInLog = false
+  /// In a copy that answers an ``ExportQuery``, the part of the history that it needs; nil if that is forgotten.
+  var changesForExport: [ChangedKey]?
   /// The memory that the earlier commands of the current entry have taken.
   private var entryBytes = 0
 

@@ -43,6 +43,10 @@ struct StreamConsumerGroup {
 // don't count as changes.
 extension StoredStream {
   func group(_ name: Bytes, _ store: inout Keyspace) throws(CommandError) -> StreamConsumerGroup? {
+    // Every command that changes a group looks it up first.
+    if !store.meter.isQuery {
+      store.history.groupUses.note(record.key, in: record.namespace, at: store.revision)
+    }
     guard let value = try store.member(record.stored(.groups, name)) else { return nil }
     var group = StreamConsumerGroup(name, value)
     try readProgress(of: &group, &store)

@@ -94,9 +94,9 @@ final class ReadWaiter<Machine: StateMachine>: ReadResultWaiter<Result<Machine.A
     from applier: any AnyApplier, in view: MachineStateView?, for long: BackgroundQueryHandle,
     at moment: ReadContext
   ) -> (@Sendable () -> Void)? {
-    guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, for: long) else {
-      return nil
-    }
+    guard
+      let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, for: query, in: view, as: long)
+    else { return nil }
     return { [self] in if let shortcuts { result = .success(shortcuts.read(copy, query, at: moment)) } }
   }
 

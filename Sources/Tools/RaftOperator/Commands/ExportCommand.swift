@@ -65,12 +65,8 @@ struct ExportCommand: OperatorCommand {
         RDBExportPolicy(hasDocuments: !jsonAsStrings, hasWholeStreams: wholeStreams),
         omit: { omit("\($0.title): \($1)") },
         output: output)
-      try run(export, asOwnerOf: owned)
-      if let obstacle = export.obstacleToOneRead {
-        line.warn(
-          "the file is not of one moment, so it may lack or repeat a key that was renamed meanwhile; stop the writers, or "
-            + "ask an admin for the export. One script can't read all keys: \(obstacle)")
-      }
+      try checkOptions(ofOwnerOf: owned)
+      try export.run(at: node, on: line)
       try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
       line.end()
       return try conclude(
@@ -98,12 +94,11 @@ struct ExportCommand: OperatorCommand {
     try conclude((export.keys, export.documents, export.libraries, export.omissions), bytes: bytes)
   }
 
-  private func run(_ export: OwnerExport, asOwnerOf owned: String) throws {
+  private func checkOptions(ofOwnerOf owned: String) throws {
     guard [nil, "0", owned].contains(namespace) else {
       throw NodeError.senseless("an owner can export only its own namespace; remove --namespace")
     }
     guard !newStreams else { throw NodeError.senseless("--new-streams needs a snapshot, and so an admin") }
-    try ClientConnectionSettings(node, namespace: "default").wait { try await export.run(on: $0) }
   }
 
   /// Names the namespaces that a split has closed. In the file, they would look like namespaces without keys.

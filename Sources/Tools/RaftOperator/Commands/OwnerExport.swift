@@ -1,34 +1,31 @@
 import RaftCore
+import RaftJSON
 import RaftKVClient
 import RaftKVExport
 import RaftKVMachine
 import RaftRDB
+import RaftText
 
-/// Writes the keys and functions of an owner's namespace as a file that Redis loads.
+/// Writes the keys and functions of an owner's namespace, as of one moment, as a file that Redis loads.
 ///
-/// It reads them with the owner's own commands, so it has the owner's permissions, limits and turns. A snapshot would make a node
-/// copy the data of all teams. So the file is of one moment only if one command can read all keys.
-///
-/// `@unchecked Sendable`: one task uses it, while its creator waits.
-final class OwnerExport: @unchecked Sendable {
+/// It reads them with an `ExportQuery`, so it has the owner's permissions, limits and turns. A snapshot would make a node copy the
+/// data of all teams.
+final class OwnerExport {
+  /// The pages of one attempt. They wait in a file, because a later page may replace a key of an earlier one.
+  private struct Pages {
+    let file: ScratchFile
+    var sizes: [Int] = []
+    /// For each key that has changed meanwhile, the number of the page with its last state.
+    var latest: [Bytes: Int] = [:]
+    var libraries: [Bytes] = []
+  }
+
+  private static let attemptsMax = 3
+
   private(set) var policy: RDBExportPolicy
   private(set) var libraries = 0
   /// The number of keys that the owner's commands can't read.
   private var refusals = 0
-  /// The reason why the keys had to be read one after another; nil if one command has read them.
-  private(set) var obstacleToOneRead: String?
-
-  /// Returns the name, the expiry and the dump of each key.
-  private static let script = """
-    local keys = redis.call('KEYS', '*')
-    for index, key in ipairs(keys) do
-      keys[index] = {key, redis.call('PEXPIRETIME', key), redis.call('DUMP', key)}
-    end
-    return keys
-    """
-
-  /// The number of values that are read at a time.
-  private static let batchCount = 32
 
   private let omit: (RDBKey, String) -> Void
   private let output: (Bytes) throws -> Void
@@ -42,121 +39,84 @@ final class OwnerExport: @unchecked Sendable {
 
   var omissions: Int { policy.omissions + refusals }
 
-  func run(on store: KeyValueStore) async throws {
+  /// Writes nothing before it has all pages.
+  func run(at node: NodeConnectionOptions, on line: ProgressLine) throws {
+    for _ in 0..<Self.attemptsMax {
+      // After a failover, the earlier pages may have writes that the new cluster lacks.
+      let cluster = try node.ask(.status)["cluster"]?.string
+      guard let pages = try Self.read(from: node, line), try node.ask(.status)["cluster"]?.string == cluster
+      else { continue }
+      return try write(pages)
+    }
+    throw NodeError.notInTime(
+      "nothing was exported: in \(Self.attemptsMax) attempts, the keys changed faster than the namespace's limits allow to read them, "
+        + "or were flushed. Try again when there are fewer writes, or ask an admin for the export")
+  }
+
+  /// Returns nil if the export must start over.
+  private static func read(from node: NodeConnectionOptions, _ line: ProgressLine) throws -> Pages? {
+    var pages = Pages(file: try ScratchFile())
+    var cursor: String?
+    repeat {
+      guard let reply = try reply(after: cursor, from: node) else { return nil }
+      guard let bytes = reply["page"]?.bytes.flatMap({ Bytes(base64: $0) }),
+        let page = try? ExportPage(decoding: bytes)
+      else { throw NodeError.unreadable(node.ip) }
+      for entry in page.entries where entry.isChange { pages.latest[entry.name] = pages.sizes.count }
+      try pages.file.append(bytes[...])
+      pages.sizes.append(bytes.count)
+      (pages.libraries, cursor) = (page.libraries, reply["cursor"]?.string)
+      line.tell("receiving the data: \(pages.file.bytes >> 20) MiB")
+    } while cursor != nil
+    return pages
+  }
+
+  private static func reply(after cursor: String?, from node: NodeConnectionOptions) throws(NodeError)
+    -> NodeReply?
+  {
+    do throws(NodeError) { return try node.ask(NodeRequest("export", [("cursor", cursor)])) } catch {
+      guard case .refused(let failure) = error else { throw error }
+      if failure.code == "compacted" { return nil }
+      guard failure.code == "unknown_type" else { throw error }
+      throw .senseless(
+        "an owner's export needs a node of version 0.11 or later; use the raftnode that the nodes run")
+    }
+  }
+
+  private func write(_ pages: Pages) throws {
     var failure: (any Error)?
     let writer = RDBWriter { [output] piece in
       do { if failure == nil { try output(piece) } } catch { failure = error }
     }
-    for library in Self.items(try await store.command(["FUNCTION", "LIST", "WITHCODE"])) {
-      guard case .bulk(let code)? = Self.items(library).last else { throw NodeError.unreadable("the node") }
-      writer.write(library: code)
-      libraries += 1
-    }
+    for code in pages.libraries { writer.write(library: code) }
+    libraries = pages.libraries.count
     writer.select(database: 0)
-    func take(_ entries: [Entry]) throws {
-      for entry in entries { try write(entry, to: writer) }
+    var offset: UInt64 = 0
+    for (number, size) in pages.sizes.enumerated() {
+      for entry in try ExportPage(decoding: pages.file.read(size, at: offset)).entries
+      where (pages.latest[entry.name] ?? number) == number {
+        try write(entry, to: writer)
+      }
+      offset += UInt64(size)
       if let failure { throw failure }
-    }
-    if let entries = try await readAtOnce(from: store) {
-      try take(entries)
-    } else {
-      try await Self.readInTurn(from: store, take)
     }
     RDBExportPolicy.finish(writer, lackingKeys: omissions)
     if let failure { throw failure }
   }
 
-  /// Returns nil if the owner's limits or permissions don't allow that, or the cluster has no time for so long a read.
-  private func readAtOnce(from store: KeyValueStore) async throws -> [Entry]? {
-    let reply: Reply
-    do throws(KeyValueError) { reply = try await store.command(["EVAL_RO", Self.script, "0"]) } catch {
-      guard [.forbidden, .commandFailed, .tooLarge].contains(error.code) || error.code.isTemporary else {
-        throw error
-      }
-      obstacleToOneRead = error.message
-      return nil
-    }
-    return try Self.items(reply).map { row throws -> Entry in
-      let parts = Self.items(row)
-      guard parts.count == 3, case .bulk(let name) = parts[0], case .integer(let time) = parts[1] else {
-        throw NodeError.unreadable("the node")
-      }
-      guard case .bulk(let dump) = parts[2] else { return Entry(name: name) }
-      return Entry(name: name, expiry: UInt64(exactly: time), dump: dump)
-    }
-  }
-
-  private static func readInTurn(from store: KeyValueStore, _ take: ([Entry]) throws -> Void) async throws {
-    var cursor = "0"
-    var last: Bytes?
-    repeat {
-      let page = Self.items(try await store.command(["SCAN", cursor, "COUNT", "1000"]))
-      guard page.count == 2, case .bulk(let next) = page[0] else { throw NodeError.unreadable("the node") }
-      cursor = String(decoding: next, as: UTF8.self)
-      var names = Self.newNames(in: Self.items(page[1]), after: &last)[...]
-      while !names.isEmpty {
-        try take(try await Self.read(Array(names.prefix(Self.batchCount)), from: store))
-        names = names.dropFirst(Self.batchCount)
-      }
-    } while cursor != "0"
-  }
-
-  /// Returns the names in a page that no earlier page had, because Redis refuses a file that has a key twice. SCAN returns
-  /// keys in byte order, and repeats some only by going back, so the greatest name so far is enough to tell.
-  static func newNames(in page: [Reply], after last: inout Bytes?) -> [Bytes] {
-    var names: [Bytes] = []
-    for case .bulk(let name) in page where last?.lexicographicallyPrecedes(name) ?? true {
-      names.append(name)
-      last = name
-    }
-    return names
-  }
-
-  private struct Entry: Sendable {
-    let name: Bytes
-    var expiry: UInt64?
-    /// Nil if the key has gone meanwhile, or can't be read.
-    var dump: Bytes?
-    var refusal: String?
-  }
-
-  private static func read(_ names: [Bytes], from store: KeyValueStore) async throws -> [Entry] {
-    try await withThrowingTaskGroup(of: Entry.self) { group in
-      for name in names { group.addTask { try await read(key: name, from: store) } }
-      var entries: [Entry] = []
-      for try await entry in group { entries.append(entry) }
-      return entries.sorted { $0.name.lexicographicallyPrecedes($1.name) }
-    }
-  }
-
-  private static func read(key name: Bytes, from store: KeyValueStore) async throws -> Entry {
-    do throws(KeyValueError) {
-      // The time comes first. Otherwise, a key that expires in between would seem to have a value, and no expiry.
-      guard case .integer(let time) = try await store.command(bytes: [Bytes("PEXPIRETIME".utf8), name]),
-        time != -2,
-        case .bulk(let dump) = try await store.command(bytes: [Bytes("DUMP".utf8), name])
-      else { return Entry(name: name) }
-      return Entry(name: name, expiry: UInt64(exactly: time), dump: dump)
-    } catch {
-      guard [.forbidden, .commandFailed, .tooLarge].contains(error.code) || error.code.isTemporary else {
-        throw error
-      }
-      return Entry(name: name, refusal: error.message)
-    }
-  }
-
-  private func write(_ entry: Entry, to writer: RDBWriter) throws {
+  private func write(_ entry: ExportPage.Entry, to writer: RDBWriter) throws {
     func leaveOut(_ reason: String) { omit(RDBKey(entry.name, in: 0), reason) }
-    if let refusal = entry.refusal {
+    guard entry.refusal.isEmpty else {
       refusals += 1
-      return leaveOut(refusal)
+      return leaveOut(entry.refusal)
     }
-    guard let bytes = entry.dump else { return }
+    guard !entry.dump.isEmpty else { return }
+    let (bytes, expiry) = (entry.dump, entry.expiry == 0 ? nil : entry.expiry)
     let (fields, dump) = (ExpiringHashDump.items(of: bytes), RDBDump(bytes))
     let content = fields == nil ? Self.content(of: dump) : .expiringHash
     let form = policy.admit(content, omit: leaveOut)
     if let fields {
-      writer.begin(.hash, key: entry.name, expiry: entry.expiry)
+      writer.begin(.hash, key: entry.name, expiry: expiry)
       writer.write(length: UInt64(fields.count))
       for case .field(let field, let value, _) in fields {
         writer.write(field)
@@ -166,9 +126,9 @@ final class OwnerExport: @unchecked Sendable {
     }
     guard form != .omitted, let dump else { return }
     if form == .whole, dump.kind != .string {
-      writer.write(dump: bytes, key: entry.name, expiry: entry.expiry)
+      writer.write(dump: bytes, key: entry.name, expiry: expiry)
     } else if content == .newerStream {
-      writer.begin(.stream, key: entry.name, expiry: entry.expiry)
+      writer.begin(.stream, key: entry.name, expiry: expiry)
       try RDBStreamValueWriter.copy(dump, to: writer)
     } else {
       var text = Bytes()
@@ -177,7 +137,7 @@ final class OwnerExport: @unchecked Sendable {
         if case .document(let content) = item { text = content }
       }
       if content == .document || mark == RDBValueEncoder.jsonMark { writer.noteJSON() }
-      writer.begin(.string, key: entry.name, expiry: entry.expiry)
+      writer.begin(.string, key: entry.name, expiry: expiry)
       writer.write(text)
     }
   }
@@ -185,13 +145,5 @@ final class OwnerExport: @unchecked Sendable {
   private static func content(of dump: RDBDump?) -> RDBExportPolicy.Content {
     guard let dump, let kind = dump.kind else { return .bloomFilter }
     return kind == .module ? .document : dump.isWholeStream ? .newerStream : .ordinary
-  }
-
-  private static func items(_ reply: Reply) -> [Reply] {
-    switch reply {
-    case .array(let items): items
-    case .map(let pairs): pairs.flatMap { [$0.key, $0.value] }
-    default: []
-    }
   }
 }

@@ -41,7 +41,7 @@ package struct NodeRequest: Sendable {
     let action = fields["action"]?.string
     return switch fields["type"]?.string {
     case "status", "get", "scan", "namespaces", "session", "verify": true
-    case "get_path", "history", "get_at", "diff": true
+    case "get_path", "history", "get_at", "diff", "export": true
     case "config": fields["value"] == nil
     case "backup": action == nil || action == "test"
     case "user": action == "list" || action == "whoami"

@@ -94,6 +94,9 @@ package struct ChangeHistory: Sendable {
   /// The calls of the latest command; nil unless they are wanted.
   package var trail: ExecutedCallsForUndo?
 
+  /// The streams whose consumer groups may have changed. Deliveries and acknowledgements are no events.
+  var groupUses = StreamGroupUses()
+
   /// The kind of a change, which is its ``KeyEvent/Content`` without the bytes.
   enum Kind: UInt8, Sendable {
     case put, deleted, expired, cleared, published, groupChanged
@@ -413,5 +416,39 @@ extension ChangeHistory {
       page.next = HistoryPosition(index: last.event.index + 1)
     }
     return page
+  }
+}
+
+// MARK: - Exporting
+
+/// The name of a key that has changed, and the position of that change.
+struct ChangedKey: Sendable {
+  let name: Bytes
+  let position: HistoryPosition
+}
+
+extension ChangeHistory {
+  /// Returns the changes of a namespace's keys from a position on, in no order. Returns nil if some of them are forgotten, or if a
+  /// flush has left no names.
+  ///
+  /// - Complexity: O(log n + changes from there on + streams whose groups are in use).
+  func changedKeys(in namespace: Bytes, from start: HistoryPosition) -> [ChangedKey]? {
+    let prefix = KeyLayout.storedKey(namespace: namespace, key: [])
+    guard isComplete(from: start.index), start.index >= removal(of: namespace),
+      var changes = groupUses.streams(withPrefix: prefix, from: start)
+    else { return nil }
+    let filter = KeyFilter(namespace: namespace, key: [], isPrefix: true)
+    var position = start
+    for place in min(firstPosition(from: start.index) + start.seen, count)..<count {
+      let item = queue[place]
+      if item.index != position.index { position = HistoryPosition(index: item.index) }
+      if matches(at: place, filter, stored: prefix) {
+        guard item.change.kind != .cleared else { return nil }
+        let name = Bytes(queue.withKey(at: place) { $0.array }.dropFirst(prefix.count))
+        changes.append(ChangedKey(name: name, position: position))
+      }
+      position.seen += 1
+    }
+    return changes
   }
 }
