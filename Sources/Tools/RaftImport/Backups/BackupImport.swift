@@ -128,7 +128,7 @@ struct BackupImport: ParsableArguments {
     if !moment.isGiven, namespace == nil { try PointInTimeRestoreSource.checkIsForeign(source, to: node) }
     let past = try PointInTimeRestoreSource(source, at: moment, beside: nil, awaiting: node, skew: clock)
     defer { past.copy.remove() }
-    try past.examine(observe: nil) { machine in
+    try past.examine(for: keys, observe: nil) { machine in
       past.tellMoment()
       let machine = past.corrected(machine)
       let age = Self.age(past.time, by: clock)
@@ -197,6 +197,11 @@ struct BackupImport: ParsableArguments {
     let tally = try run(isDry: dryRun)
     for case (let item, .refused(let reason)) in tally.items ?? [] {
       StandardError.write("raftnode: not imported: \(item.title): \(reason)")
+    }
+    if tally.leases > 0 {
+      StandardError.write(
+        "raftnode: left out: \(TextFormatting.count(tally.leases, "key")) of locks and registrations, which only their holders change"
+      )
     }
     print(json ? tally.json : tally.text)
     var conflicts = tally.conflictCount > 0 ? [TextFormatting.count(tally.conflictCount, "key")] : []
