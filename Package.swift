@@ -31,8 +31,10 @@ let outside: [String: Target.Dependency] = [
 /// The modules that come with another one. SwiftPM rebuilds a target only when one of its direct dependencies changes, so
 /// it must depend on these too. Otherwise, it would keep the old layout of their types.
 let reexports: [Substring: [Substring]] = [
-  "RaftReplica": ["RaftStateMachine"],
-  "RaftServer": ["RaftStateMachine", "RaftReplica"],
+  "RaftTyped": ["RaftStateMachine"],
+  "RaftClient": ["RaftStateMachine", "RaftTyped"],
+  "RaftReplica": ["RaftStateMachine", "RaftTyped", "RaftClient"],
+  "RaftServer": ["RaftStateMachine", "RaftTyped", "RaftClient", "RaftReplica"],
   "RaftKVMachine": ["RaftStateMachine"],
   "RaftKV": ["RaftKVClient", "RaftKVExport", "RaftKVSupport"],
   "RaftTesting": ["RaftTestCluster"],
@@ -149,6 +151,7 @@ let package = Package(
     .library(name: "RaftStore", targets: ["RaftStore"]),
     .library(name: "RaftStoreConformance", targets: ["RaftStoreConformance"]),
     .library(name: "RaftTransport", targets: ["RaftTransport"]),
+    .library(name: "RaftClient", targets: ["RaftClient"]),
     .library(name: "RaftReplica", targets: ["RaftReplica"]),
     .library(name: "RaftServer", targets: ["RaftServer"]),
     .library(name: "RaftService", targets: ["RaftService"]),
@@ -182,9 +185,13 @@ let package = Package(
     library("Sources/RaftStore", "RaftCore RaftSystem RaftChecksum RaftCRocksDB"),
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftChecksum RaftCOpenSSL HeapModule"),
     library("Sources/Library/RaftStateMachine", "RaftCore RaftStore RaftSystem"),
+    library("Sources/Library/RaftTyped", "RaftCore RaftStore RaftStateMachine RaftSystem RaftText"),
+    library(
+      "Sources/Library/RaftClient", "RaftCore RaftTransport RaftStateMachine RaftTyped RaftSystem DequeModule"
+    ),
     library(
       "Sources/Library/RaftReplica",
-      "RaftCore RaftStore RaftTransport RaftStateMachine RaftSystem RaftChecksum RaftDigest RaftJSON RaftText DequeModule"
+      "RaftCore RaftStore RaftTransport RaftStateMachine RaftTyped RaftClient RaftSystem RaftChecksum RaftDigest RaftJSON RaftText DequeModule"
     ),
     library(
       "Sources/Library/RaftBackup",

@@ -25,6 +25,7 @@ case $name in
   costs)
     Scripts/prerequisites.sh python3 valgrind cc=gcc
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    [[ " $*" == *" --library"[\ =]* ]] || Scripts/build.sh --package-path Benchmarks --configuration release --product bench-library
     Scripts/python.sh -m Benchmarks.costs "$@"
     ;;
   sizes | sweep)

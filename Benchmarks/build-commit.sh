@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes release builds of an earlier commit, unless an earlier run has, and prints their folder. Arguments: COMMIT PRODUCT...
+# Makes release builds of an earlier commit, unless an earlier run has, and prints the folder of the last. Arguments: COMMIT PRODUCT...
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,7 +17,8 @@ if [ ! -e "$folder/Package.swift" ]; then
 fi
 
 for product in "$@"; do
-  program=$folder/.build/release/$product
+  [ "$product" = bench-library ] && package=$folder/Benchmarks || package=$folder
+  program=$package/.build/release/$product
   # Both sides must run the same benchmark of proposals, so the commit gets today's.
   codable=Benchmarks/bench-codable
   if [ "$product" = raftbench-codable ] && ! cmp -s $codable/Proposals.swift "$folder/$codable/Proposals.swift"; then
@@ -26,6 +27,6 @@ for product in "$@"; do
     echo 'try await Proposals.run(Array(CommandLine.arguments.dropFirst()))' >"$folder/$codable/main.swift"
   fi
   # CI makes warnings errors, and an earlier commit can't follow newer compilers.
-  [ -x "$program" ] || env -u CI -u RAFT_STRICT Scripts/build.sh --package-path "$folder" --configuration release --product "$product" >&2
+  [ -x "$program" ] || env -u CI -u RAFT_STRICT Scripts/build.sh --package-path "$package" --configuration release --product "$product" >&2
 done
-echo "$folder/.build/release"
+echo "$package/.build/release"

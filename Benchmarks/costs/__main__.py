@@ -9,7 +9,7 @@ from pathlib import Path
 from harness.clients import Refused
 from harness.cluster import NeverHappened
 
-from . import records
+from . import library, records
 from .lockstep import conduct
 from .profiles import Profile, keep
 from .rows import DATABASES, MEMORY, Clients
@@ -17,6 +17,7 @@ from .rows import DATABASES, MEMORY, Clients
 # The number of nodes, their store, the beginning of the name for each counted node, and the rows.
 CLUSTERS = [(1, "memory", [""], MEMORY), (3, "database", ["leader-", "follower-"], DATABASES)]
 NAMES = [role + row.name for *_, roles, rows in CLUSTERS for row in rows for role in roles]
+NAMES += [row.name for row in library.ROWS]
 
 
 def selection(patterns: str) -> set[str]:
@@ -32,6 +33,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="make bench WHAT=costs", description=__doc__, allow_abbrev=False)
     add = parser.add_argument
     add("--raftnode", type=Path, default=records.ROOT / ".build/release/raftnode", help="the release build to count")
+    add("--library", type=Path, default=records.ROOT / "Benchmarks/.build/release/bench-library", help="the same")
     add("--only", type=selection, default=set(NAMES), metavar="ROW,...", help="count these rows; * matches any text")
     add("--top", type=int, default=0, metavar="N", help="show the runtime's shares, and the N largest functions")
     add("--profiles", type=Path, metavar="FOLDER", help="keep the profiles, as ROW.REQUESTS")
@@ -40,8 +42,9 @@ def parse_options() -> argparse.Namespace:
     action("--check", action="store_true", help="end with status 2 if a count is over 3%% above the recorded one")
     action("--record", action="store_true", help="rewrite the recorded counts, and the page of benchmarks")
     options = parser.parse_args()
-    if not options.raftnode.is_file() or not os.access(options.raftnode, os.X_OK):
-        parser.error(f"{options.raftnode} is not an executable")
+    for path in {options.library if name.startswith("library-") else options.raftnode for name in options.only}:
+        if not path.is_file() or not os.access(path, os.X_OK):
+            parser.error(f"{path} is not an executable")
     if options.runs < 1 or options.top < 0:
         parser.error("--runs must be at least 1, and --top at least 0")
     if (options.check or options.record) and options.only != set(NAMES):
@@ -49,9 +52,16 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def count(executable: Path, names: set[str], top: int = 0, kept: Path | None = None) -> records.Counts:
+def count(executable: Path, program: Path, names: set[str], top: int = 0, kept: Path | None = None) -> records.Counts:
     print(f"{'for one request':24}{'instructions':>14}{'allocations':>14}{'system calls':>14}", flush=True)
     results = {}
+
+    def show(name: str, profile: Profile) -> None:
+        results[name] = profile.counts()
+        print(f"{name:24}" + "".join(f"{cell:>14}" for cell in records.cells(results[name])), flush=True)
+        if top:
+            print(profile.details(top), flush=True)
+
     for size, store, roles, rows in CLUSTERS:
         if not (chosen := [row for row in rows if any(role + row.name in names for role in roles)]):
             continue
@@ -64,14 +74,13 @@ def count(executable: Path, names: set[str], top: int = 0, kept: Path | None = N
                 conductor.begin_count()
                 clients.perform(row)
                 for role, (path, trace) in zip(roles, conductor.end_count(), strict=True):
-                    name, profile = role + row.name, Profile(path, trace, row.requests)
-                    results[name] = profile.counts()
-                    print(f"{name:24}" + "".join(f"{cell:>14}" for cell in records.cells(results[name])), flush=True)
-                    if top:
-                        print(profile.details(top), flush=True)
+                    show(name := role + row.name, Profile(path, trace, row.requests))
                     if kept:
                         keep(path, kept / f"{name}.{row.requests}")
                     path.unlink()
+    for call in library.ROWS:
+        if call.name in names:
+            show(call.name, library.count(program, call))
     return results
 
 
@@ -79,7 +88,7 @@ def check(results: records.Counts) -> int:
     system, former = records.read()
     if system != records.system():
         print(f"The record is for {system}, not {records.system()}. Counting its commit here instead.", flush=True)
-        former = count(records.build_recorded(), set(NAMES))
+        former = count(records.build_recorded("raftnode"), records.build_recorded("bench-library"), set(NAMES))
     if lines := records.objections(results, former):
         print(*lines, "If that is intended, run 'make bench WHAT=costs RECORD=1'.", sep="\n", file=sys.stderr)
         return 2
@@ -89,7 +98,7 @@ def check(results: records.Counts) -> int:
 
 def main() -> int:
     options = parse_options()
-    runs = [count(options.raftnode, options.only, options.top, options.profiles) for _ in range(options.runs)]
+    runs = [count(options.raftnode, options.library, options.only, options.top, options.profiles) for _ in range(options.runs)]
     if len(runs) > 1:
         print(f"the spread of {len(runs)} runs", *records.spreads(runs), sep="\n")
     if options.record:

@@ -41,7 +41,8 @@ class Thread:
 
 
 class Node:
-    def __init__(self, command: list[str], port: int, folder: Path, seed: int) -> None:
+    def __init__(self, command: list[str], port: int, folder: Path, seed: int, line: socket.socket | None = None) -> None:
+        """`line` becomes the input and output of the process."""
         self.port, self.folder = port, folder
         self.threads: list[Thread] = []
         self.last_sleeps: list[tuple[str, bytes]] | None = None
@@ -55,8 +56,10 @@ class Node:
         environment |= {"LD_PRELOAD": "../lockstep.so", "LD_BIND_NOW": "1", "LOCKSTEP_SEED": str(seed)}
         environment |= {"SWIFT_DETERMINISTIC_HASHING": "1", "AWS_EC2_METADATA_DISABLED": "true"}
         with (folder / "log").open("wb") as log:
-            words = [*VALGRIND.split(), *command, "--ip", f"127.0.0.1:{port}"]
-            self.process = subprocess.Popen(words, cwd=folder, env=environment, stdout=log, stderr=log)
+            words, ends = [*VALGRIND.split(), *command], line.fileno() if line else None
+            self.process = subprocess.Popen(
+                words, cwd=folder, env=environment, stdin=ends, stdout=ends or log, stderr=log
+            )
 
     def end(self) -> None:
         self.process.kill()
@@ -208,21 +211,28 @@ class ConductedInput(io.RawIOBase):
 
 
 @contextmanager
+def workplace() -> Iterator[Path]:
+    """Returns a temporary directory for the directories of nodes."""
+    with tempfile.TemporaryDirectory(prefix="raftnode-") as folder:
+        source = Path(__file__).with_suffix(".c")
+        subprocess.run(["cc", "-O1", "-shared", "-fPIC", source, "-o", f"{folder}/lockstep.so"], check=True)
+        yield Path(folder)
+
+
+@contextmanager
 def conduct(
     executable: Path, count: int, store: str, arguments: Sequence[str] = (), ports: Sequence[int] = ()
 ) -> Iterator[Conductor]:
     """Starts a cluster on loopback, by default on free ports."""
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="raftnode-")))
-        source = Path(__file__).with_suffix(".c")
-        subprocess.run(["cc", "-O1", "-shared", "-fPIC", source, "-o", folder / "lockstep.so"], check=True)
+        folder = stack.enter_context(workplace())
         ports = sorted(ports or free_ports(count))
         command = [str(executable.resolve()), "--store", store, *arguments]
         if count > 1:
             command += ["--peers", ",".join(f"127.0.0.1:{port}" for port in ports)]
         conductor = Conductor([])
         for seed, port in enumerate(ports, 1):
-            conductor.nodes.append(node := Node(command, port, folder / str(seed), seed))
+            conductor.nodes.append(node := Node([*command, "--ip", f"127.0.0.1:{port}"], port, folder / str(seed), seed))
             stack.callback(node.end)
         conductor.await_cluster()
         yield conductor

@@ -34,11 +34,11 @@ def read() -> tuple[str, Counts]:
     return record["system"], record["rows"]
 
 
-def build_recorded() -> Path:
-    """Returns the executable of the commit that has last changed the record."""
+def build_recorded(product: str) -> Path:
+    """Returns an executable of the commit that has last changed the record."""
     commit = subprocess.check_output(["git", "log", "-1", "--format=%h", "--", RECORD], cwd=ROOT, text=True).strip()
-    folder = subprocess.check_output([ROOT / "Benchmarks/build-commit.sh", commit, "raftnode"], text=True).strip()
-    return ROOT / folder / "raftnode"
+    folder = subprocess.check_output([ROOT / "Benchmarks/build-commit.sh", commit, product], text=True).strip()
+    return ROOT / folder / product
 
 
 def cells(counts: dict[str, float]) -> list[str]:

@@ -3,6 +3,7 @@
 Each library has a program with the arguments MODE BYTES CALLERS DIRECTORY PORT. It runs three durable replicas of a
 counter, and callers at their leader. For each empty line of its input, it prints the number of acknowledged requests.
 When the input ends, it stops the callers, and succeeds only if each counter equals the number of acknowledged commands.
+With the further argument `stepped`, ours instead makes as many calls for each caller as a line says, and then prints.
 """
 
 import argparse
@@ -47,6 +48,9 @@ ROWS = {
     "1024": Row("16 bytes, 1,024 callers", "write", 16, 1024),
     "long": Row("1 KiB, 1,024 callers", "write", 1024, 1024),
     "bulk": Row("16 bytes, 1,024 in one call", "bulk", 16, 1024),
+    "codable": Row("16 bytes, 1,024 callers, without `hasPlainFields`", "codable", 16, 1024),
+    "transfer": Row("a transfer among 100,000 rows, 1,024 callers", "transfer", 16, 1024),
+    "keyed": Row("the same with idempotency keys", "keyed", 16, 1024),
     "read-1": Row("reads, 1 caller", "read", 16, 1),
     "read-64": Row("reads, 64 callers", "read", 16, 64),
 }
@@ -60,7 +64,7 @@ def version_of(package: str) -> str:
 def prepare(name: str, ours: Path) -> Library:
     """Returns a library, after building its program if that is out of date."""
     if name == "typed":
-        return Library("typed commands", ours, {"write": "write", "bulk": "bulk", "read": "read"})
+        return Library("typed commands", ours, {row.mode: row.mode for row in ROWS.values()})
     if name == "bytes":
         return Library("bytes", ours, {"write": "bytes"})
     program = ROOT / ".build/libraries" / name

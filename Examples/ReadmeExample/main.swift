@@ -7,6 +7,7 @@ struct Ledger: TypedStateMachine {
 
 struct Deposit: TypedCommand {  // deterministic: no clock, no randomness
   static let name = "deposit"
+  static let hasPlainFields = true  // optional, and faster: no CodingKeys or custom coding
   var account: String
   var amount: Int
 

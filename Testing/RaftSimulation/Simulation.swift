@@ -118,7 +118,9 @@ public struct Simulation<Machine: StateMachine> where Machine.Answer: Equatable 
     operations next: @escaping (_ client: Int, _ random: inout RandomSource) -> SimulatedOperation<Machine>
   ) {
     perform = { invariants, events in
-      guard !Machine.hasOwnFiles else { return Self.refusal(of: plan, "a DurableMachine needs `in: folder`") }
+      guard !Machine.traits.hasOwnFiles else {
+        return Self.refusal(of: plan, "a DurableMachine needs `in: folder`")
+      }
       let program = SimulatedProgram(machine: machine, invariants: invariants, next: next)
       return SimulatedWorld(program, plan: plan, eventsKept: events).recordedRun()
     }
@@ -142,7 +144,7 @@ public struct Simulation<Machine: StateMachine> where Machine.Answer: Equatable 
   ) {
     let rules = UpgradeRules(old: former, new: machine)
     perform = { invariants, events in
-      guard !Machine.hasOwnFiles, !Former.hasOwnFiles else {
+      guard !Machine.traits.hasOwnFiles, !Former.traits.hasOwnFiles else {
         return Self.refusal(of: plan, "the upgrade of a DurableMachine can't be simulated")
       }
       let program = SimulatedProgram<UpgradedMachine<Former, Machine>>(

@@ -71,7 +71,6 @@ struct FailedViewTests {
     {
       Lookup(view: view)
     }
-    func resume(_ machine: inout Lookup, at level: UInt8) {}
   }
 
   @Test("it stops the replica, and doesn't answer that the key is missing")

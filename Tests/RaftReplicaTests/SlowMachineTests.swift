@@ -103,7 +103,6 @@ private final class SumShortcuts: MachineFastPaths {
   {
     machine
   }
-  func resume(_ machine: inout GatedSum, at level: UInt8) {}
 }
 
 extension Replica<GatedSum> {

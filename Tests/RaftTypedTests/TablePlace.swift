@@ -32,7 +32,7 @@ final class TablePlace {
       var store = try Volume.open(VolumeOptions(path: directory.path), keepsState: true)
       state = try #require(try store.openState())
     }
-    machine.keepTables(in: state)
+    machine.attach(to: state)
     if let failure = state.failure { throw failure }
     return machine
   }

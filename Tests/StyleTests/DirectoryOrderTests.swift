@@ -7,7 +7,7 @@ struct DirectoryOrderTests {
   static let orders = [
     (
       "RaftReplica",
-      "Model Status Batches Admission Rescue Machine|Codable Checks Disk Driving Cluster Sites Remote Host Serving Operations Replica Client"
+      "Model Status Batches Admission Rescue Machine Checks Disk Driving Cluster Sites Host Serving Operations Replica"
     ),
     ("RaftServer", "Backups|Page HTTP Requests Replica"),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),

@@ -7,7 +7,7 @@ struct ModuleTests {
     ("Darwin Glibc Musl", "RaftSystem"),
     (
       "Foundation FoundationEssentials",
-      "RaftSystem RaftText RaftBackup RaftReplica RaftKVClient RaftImport RaftService"
+      "RaftSystem RaftText RaftBackup RaftTyped RaftReplica RaftKVClient RaftImport RaftService"
     ),
     ("_Concurrency", "RaftTestCluster"),
     (
@@ -16,7 +16,7 @@ struct ModuleTests {
     ),
     (
       "Synchronization",
-      "RaftSystem RaftStore RaftTransport RaftReplica RaftServer RaftKVMachine RaftKVClient RaftKV RaftProcess RaftOperator RaftImport RaftTestCluster"
+      "RaftSystem RaftStore RaftTransport RaftTyped RaftClient RaftReplica RaftServer RaftKVMachine RaftKVClient RaftKV RaftProcess RaftOperator RaftImport RaftTestCluster"
     ),
   ]
 
@@ -91,6 +91,7 @@ struct ModuleTests {
       ("RaftKVMachine", "RaftReplica RaftTransport"), ("RaftReplica", "RaftServer RaftBackup"),
       ("RaftTestCluster", "RaftServer RaftBackup RaftKVMachine RaftScript"), ("RaftImport", "RaftKV"),
       ("RaftProvisioning", "RaftKV"), ("RaftKVSupport", "RaftReplica RaftTransport"),
+      ("RaftTyped", "RaftReplica RaftTransport"), ("RaftClient", "RaftReplica"),
       ("RaftKVModel", "RaftReplica RaftTransport"),
     ])
   func independence(_ module: String, _ others: String) {
@@ -112,6 +113,17 @@ struct ModuleTests {
       return own + below
     }
     #expect((50_000...90_000).contains(chain(to: "raftnode")))
+  }
+
+  @Test("only the adapters of RaftReplica ask what type a machine has")
+  func machineCasts() {
+    let cast = /(?:[Mm]achine|blank|hosted|applier|\bself)(?:\.self)? (?:as\?|is) (?:\(?any |Machine\b)/
+    for file in SourceTree.sources where file.module == "RaftReplica" && !file.path.hasSuffix("Adapter.swift") {
+      // The driver gets its own applier back from a task of the store.
+      for line in file.codeLines where line.has(" any ") && !line.has("any AnyApplier") {
+        #expect(!line.contains(cast), "\(file.path) has '\(line)'")
+      }
+    }
   }
 
   @Test("a module is where the package says it is")

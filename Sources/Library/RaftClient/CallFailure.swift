@@ -2,7 +2,7 @@ import RaftCore
 
 /// The reason why one attempt of a client's call has failed. A reply holds it as a list of texts, so that an older client can
 /// still tell whether an error that it doesn't know leaves the outcome open.
-enum CallFailure: Error, Equatable, ByteCodable {
+package enum CallFailure: Error, Equatable, ByteCodable {
   case replica(ReplicaError)
   case idempotencyKey(IdempotencyKeyError)
   case unsupported(UnsupportedCommandError)
@@ -13,9 +13,9 @@ enum CallFailure: Error, Equatable, ByteCodable {
   /// There is no connection, or it has ended.
   case unreachable(String, mayHaveArrived: Bool)
 
-  static func notExecuted(_ reason: ReplicaError.Reason) -> Self { .replica(.notExecuted(reason)) }
+  package static func notExecuted(_ reason: ReplicaError.Reason) -> Self { .replica(.notExecuted(reason)) }
 
-  init(_ failure: WriteFailure) {
+  package init(_ failure: WriteFailure) {
     switch failure {
     // Only an earlier copy may have run, and the client knows whether there was one.
     case .replica(.unknown(.sessionExpired)): self = .notExecuted(.sessionExpired)
@@ -28,7 +28,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
     .noLeader, .deadline, .busy, .leaderChanged, .snapshot, .stopping, .notReady,
   ]
 
-  var attempt: RequestFailoverState.Failure {
+  package var attempt: RequestFailoverState.Failure {
     switch self {
     case .replica(let error):
       .init(
@@ -42,7 +42,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
   }
 
   /// The nearest reason of a ``ReplicaError``.
-  var reason: ReplicaError.Reason {
+  package var reason: ReplicaError.Reason {
     switch self {
     case .replica(let error): error.reason
     case .idempotencyKey: .busy
@@ -53,7 +53,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
   }
 
   /// Returns the error for the caller. All but ``ReplicaError/unknown(_:)`` promise that no copy of the command runs.
-  func error(mayHaveRun: Bool) -> any Error {
+  package func error(mayHaveRun: Bool) -> any Error {
     guard !mayHaveRun else { return ReplicaError.unknown(reason) }
     return switch self {
     case .replica, .unreachable: ReplicaError.notExecuted(reason)
@@ -65,7 +65,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
   }
 
   /// The cause, for people.
-  var explanation: String {
+  package var explanation: String {
     if case .unreachable(let text, _) = self { text } else { "\(error(mayHaveRun: false))" }
   }
 
@@ -75,7 +75,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
     ("reused", .reused), ("empty", .empty), ("too_many_keys", .tooManyKeys),
   ]
 
-  func encode(into writer: inout ByteWriter) {
+  package func encode(into writer: inout ByteWriter) {
     let details: [String] =
       switch self {
       case .replica, .unreachable: []
@@ -89,7 +89,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
     writer.write(texts: details)
   }
 
-  init(from reader: inout ByteReader) throws(MalformedBytes) {
+  package init(from reader: inout ByteReader) throws(MalformedBytes) {
     let mayHaveRun = try reader.readBool()
     let reason = ReplicaError.Reason(rawValue: try reader.readString()) ?? .unreadable
     let details = try reader.readTexts()

@@ -4,23 +4,23 @@ import RaftTransport
 /// Collects the frames that one turn of the loop makes for a connection, and sends them in one write.
 ///
 /// `@unchecked Sendable` because it is confined to the loop.
-final class CallFrameWriter: @unchecked Sendable {
+package final class CallFrameWriter: @unchecked Sendable {
   private let connection: StreamConnection
   private var writer = ByteWriter()
   private var isPosted = false
   /// Runs after the write at the end of a turn.
-  var didSend: (() -> Void)?
+  package var didSend: (() -> Void)?
 
-  init(for connection: StreamConnection) {
+  package init(for connection: StreamConnection) {
     self.connection = connection
     writer.writeRaw(CallFrame.preface)
   }
 
   /// The size of the output that the system hasn't accepted yet.
-  var unsentBytes: Int { writer.count + connection.pendingBytes }
+  package var unsentBytes: Int { writer.count + connection.pendingBytes }
 
   @inline(__always)
-  func add(_ kind: UInt8, id: UInt64, _ body: (inout ByteWriter) -> Void = { _ in }) {
+  package func add(_ kind: UInt8, id: UInt64, _ body: (inout ByteWriter) -> Void = { _ in }) {
     writer.writeCallFrame(kind, id: id, body)
     guard !exchange(&isPosted, with: true) else { return }
     connection.loop.async { [self] in
@@ -30,7 +30,7 @@ final class CallFrameWriter: @unchecked Sendable {
     }
   }
 
-  func send() {
+  package func send() {
     connection.write(writer.bytes)
     writer.bytes.removeAll(keepingCapacity: writer.bytes.capacity <= 64 << 10)
   }

@@ -1,19 +1,19 @@
 import RaftCore
 
 /// The frames between a ``ReplicaClient`` and a replica. Docs/internals/wire-format.md has their bytes.
-enum CallFrame {
+package enum CallFrame {
   /// The first bytes in each direction. The last one is the version of the protocol.
-  static let preface: Bytes = [0xF3, 0x52, 0x43, 1]
-  static let headerBytes = 13
+  package static let preface: Bytes = [0xF3, 0x52, 0x43, 1]
+  package static let headerBytes = 13
 
-  struct Header: Equatable {
-    let bodyBytes: Int
-    let kind: UInt8
+  package struct Header: Equatable {
+    package let bodyBytes: Int
+    package let kind: UInt8
     /// The client's number for a request, which the reply repeats; 0 if the frame belongs to no call.
-    let id: UInt64
+    package let id: UInt64
   }
 
-  enum RequestKind: UInt8 {
+  package enum RequestKind: UInt8 {
     case command = 1
     case read = 2
     case staleRead = 3
@@ -22,7 +22,7 @@ enum CallFrame {
     case view = 6
   }
 
-  enum ReplyKind: UInt8 {
+  package enum ReplyKind: UInt8 {
     case result = 1
     case failure = 2
     case greeting = 3
@@ -32,17 +32,19 @@ enum CallFrame {
 }
 
 /// Splits a connection's bytes into the preface and frames. A caller sees each header first, and so can refuse a body unread.
-struct CallFrameDecoder {
+package struct CallFrameDecoder {
   private var buffer = Bytes()
   private var start = 0
   private var hasPreface = false
   /// The rest of a refused body.
   private var skippedBytes = 0
 
-  /// Whether bytes have arrived that no caller has taken, or a refused body is still arriving.
-  var isIncomplete: Bool { start < buffer.count || skippedBytes > 0 }
+  package init() {}
 
-  mutating func append(_ bytes: Bytes) {
+  /// Whether bytes have arrived that no caller has taken, or a refused body is still arriving.
+  package var isIncomplete: Bool { start < buffer.count || skippedBytes > 0 }
+
+  package mutating func append(_ bytes: Bytes) {
     let skipped = min(skippedBytes, bytes.count)
     skippedBytes -= skipped
     if start > 0 { (buffer, start) = (Bytes(buffer[start...]), 0) }
@@ -50,7 +52,7 @@ struct CallFrameDecoder {
   }
 
   /// Returns the header of the next frame, without taking it; nil until it has arrived.
-  mutating func header() throws(MalformedBytes) -> CallFrame.Header? {
+  package mutating func header() throws(MalformedBytes) -> CallFrame.Header? {
     if !hasPreface {
       guard zip(buffer, CallFrame.preface).allSatisfy(==) else {
         throw MalformedBytes("it doesn't speak this version of the protocol of ReplicaClient", offset: 0)
@@ -65,7 +67,7 @@ struct CallFrameDecoder {
   }
 
   /// Takes the frame with this header, and returns its body; nil until all of it has arrived.
-  mutating func takeBody(of header: CallFrame.Header) -> ByteReader? {
+  package mutating func takeBody(of header: CallFrame.Header) -> ByteReader? {
     let end = start + CallFrame.headerBytes + header.bodyBytes
     guard end <= buffer.count else { return nil }
     defer { advance(to: end) }
@@ -73,7 +75,7 @@ struct CallFrameDecoder {
   }
 
   /// Drops the frame with this header, also the part that has yet to arrive.
-  mutating func skip(_ header: CallFrame.Header) {
+  package mutating func skip(_ header: CallFrame.Header) {
     let end = start + CallFrame.headerBytes + header.bodyBytes
     skippedBytes = max(end - buffer.count, 0)
     advance(to: end)
@@ -85,7 +87,9 @@ struct CallFrameDecoder {
 }
 
 extension ByteWriter {
-  mutating func writeCallFrame(_ kind: UInt8, id: UInt64, _ body: (inout ByteWriter) -> Void = { _ in }) {
+  package mutating func writeCallFrame(
+    _ kind: UInt8, id: UInt64, _ body: (inout ByteWriter) -> Void = { _ in }
+  ) {
     let start = count
     write(UInt32(0))
     write(kind)
@@ -94,14 +98,14 @@ extension ByteWriter {
     overwrite(UInt32(clamping: count - start - CallFrame.headerBytes), at: start)
   }
 
-  mutating func write(texts: [String]) {
+  package mutating func write(texts: [String]) {
     write(UInt32(texts.count))
     for text in texts { write(text) }
   }
 }
 
 extension ByteReader {
-  mutating func readTexts(countMax: Int = .max) throws(MalformedBytes) -> [String] {
+  package mutating func readTexts(countMax: Int = .max) throws(MalformedBytes) -> [String] {
     let count = try readCount(elementBytes: 4)
     guard count <= countMax else {
       throw MalformedBytes("a list has \(count) texts, and may have \(countMax)", offset: offset)
@@ -112,7 +116,7 @@ extension ByteReader {
   }
 
   /// Reads a text, of which the empty one means nil.
-  mutating func readOptionalText() throws(MalformedBytes) -> String? {
+  package mutating func readOptionalText() throws(MalformedBytes) -> String? {
     let text = try readString()
     return text.isEmpty ? nil : text
   }

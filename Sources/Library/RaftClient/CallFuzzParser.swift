@@ -79,7 +79,7 @@ package enum CallFuzzParser<State: TypedStateMachine> {
     view.members = [.init(address: "b:1", site: "west", isReachable: true)]
     let greeting = CallGreeting(
       version: 1, window: 2, requestBytesMax: 3, failoverMilliseconds: 4,
-      commands: CodableMachine<State>.commandSchema.bytes,
+      commands: CommandSchema(of: State.Command.self).bytes,
       queries: CommandSchema(of: AnyTypedQuery<State>.self).bytes, view: view)
     let reply = command.reply(applyingTo: &state, at: ApplyContext(revision: 1, time: 1))
     let requests: [(CallFrame.RequestKind, CallRequest)] = [

@@ -18,7 +18,7 @@ package protocol CallSpan: AnyObject, Sendable {
 
 extension CallSpan {
   @usableFromInline
-  func end<Value>(after result: Result<Value, WriteFailure>) {
+  package func end<Value>(after result: Result<Value, WriteFailure>) {
     if case .failure(let failure) = result { end(error: failure.publicError) } else { end(error: nil) }
   }
 }
@@ -48,7 +48,7 @@ package enum CallTracing {
   ///
   /// The cast must happen at run time, because this module can't see the conformance.
   @inline(never)
-  static func installed(in type: Any.Type = Self.self) -> (any CallTracer)? {
+  package static func installed(in type: Any.Type = Self.self) -> (any CallTracer)? {
     (type as? any CallTracerSource.Type)?.makeTracer()
   }
 }

@@ -8,7 +8,9 @@ struct ClientTypes: Sendable {
   private let queryType: any ByteCodable.Type
 
   init<State: TypedStateMachine>(of state: State.Type) {
-    (commands, queries) = (CodableMachine<State>.commandSchema, CommandSchema(of: AnyTypedQuery<State>.self))
+    (commands, queries) = (
+      CommandSchema(of: State.Command.self), CommandSchema(of: AnyTypedQuery<State>.self)
+    )
     (commandType, queryType) = (CodableMachine<State>.Command.self, AnyTypedQuery<State>.self)
   }
 

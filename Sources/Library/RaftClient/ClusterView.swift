@@ -15,21 +15,14 @@ package struct ClusterView: ByteCodable, Equatable {
   /// The address of the node that has this view.
   package var address = ""
   package var leader: String?
-  var term = Term.zero
+  package var term = Term.zero
   package var cluster: String?
   /// The clusters that this one has replaced by failovers.
-  var replaced: [String] = []
+  package var replaced: [String] = []
   package var activeSite = Member.defaultSite
   package var members: [Node] = []
 
   package init() {}
-
-  init(_ status: NodeStatus) {
-    (address, leader, term) = (status.address, status.leaderAddress, status.term)
-    (cluster, activeSite) = (status.clusterID?.description, status.activeSite)
-    replaced = status.isStranded ? [] : status.fork?.formerClusters.map(\.description) ?? []
-    members = status.members.map { Node(address: $0.address, site: $0.site, isReachable: $0.isReachable) }
-  }
 
   package func encode(into writer: inout ByteWriter) {
     for text in [address, leader ?? "", cluster ?? "", activeSite] { writer.write(text) }

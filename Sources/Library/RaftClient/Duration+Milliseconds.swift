@@ -9,5 +9,5 @@ extension Duration {
 
 extension UInt64 {
   /// These milliseconds, but at most some 35 years, so that adding a time to them can't overflow.
-  @inline(__always) var asTimeout: UInt64 { Swift.min(self, 1 << 40) }
+  @inline(__always) package var asTimeout: UInt64 { Swift.min(self, 1 << 40) }
 }

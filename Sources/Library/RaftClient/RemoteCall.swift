@@ -4,13 +4,16 @@ import RaftTransport
 /// One call of a ``ReplicaClient``, across any number of attempts.
 ///
 /// `@unchecked Sendable` because its creator leaves it to the client's loop until it has ended.
-final class RemoteCall: WaitingCall, @unchecked Sendable {
+final class RemoteCall: InboxCall, @unchecked Sendable {
+  let task = WaitingTask()
   let kind: CallFrame.RequestKind
   var request: CallRequest
   /// The time of the loop at which it ends, in milliseconds.
   let deadline: UInt64
   /// The receiver of a call that the client makes for itself; nil if a task waits for it.
   var handler: ((RemoteCall) -> Void)?
+  /// The inbox that resumes that task.
+  var inbox: CallInbox?
   var result = Result<Bytes, CallFailure>.failure(.notExecuted(.deadline))
   /// Whether a command that has failed may have run.
   var mayHaveRun = false

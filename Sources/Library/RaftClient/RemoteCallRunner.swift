@@ -6,7 +6,7 @@ import RaftTransport
 /// deadline passes. Commands run in a session, so repeating them is safe.
 ///
 /// `@unchecked Sendable` because everything that changes is confined to the loop.
-final class RemoteCallRunner: CallInbox, @unchecked Sendable {
+final class RemoteCallRunner: CallReceiver, @unchecked Sendable {
   /// The number of calls, and the size of their commands and queries, at which further ones fail as busy.
   static let callsMax = 65_536
   static let bytesMax = 64 << 20
@@ -16,6 +16,7 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
   /// The time for which closing waits for the end of the session.
   private static let closingMilliseconds: UInt64 = 250
 
+  let loop: EventLoop
   let pool: ReplicaLinkPool
   private let observer: (any RemoteCallObserver)?
   /// A random number that hides the session from other clients. Otherwise, one whose session a failover has lost could use
@@ -44,14 +45,15 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
 
   init(_ pool: ReplicaLinkPool, observer: (any RemoteCallObserver)?) {
     (self.pool, self.observer, owner) = (pool, observer, pool.loop.draw(in: 1...(1 << 62)))
-    super.init(on: pool.loop)
+    loop = pool.loop
     pool.delegate = self
   }
 
   // MARK: - The life of a call
 
-  override func begin(_ waiting: WaitingCall) {
+  func begin(_ waiting: any InboxCall, from inbox: CallInbox) {
     let call = unsafeDowncast(waiting, to: RemoteCall.self)
+    call.inbox = inbox
     guard !isClosed else { return fail(call, .notExecuted(.stopping)) }
     guard calls.count < Self.callsMax, payloadBytes < Self.bytesMax else {
       return fail(call, .notExecuted(.busy))
@@ -59,15 +61,15 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
     start(call)
   }
 
-  override func withdraw(_ call: WaitingCall) {
+  func withdraw(_ call: any InboxCall) {
     fail(unsafeDowncast(call, to: RemoteCall.self), .notExecuted(.deadline))
   }
 
-  override func setGathering(_ isGathering: Bool) {
+  func setGathering(_ isGathering: Bool) {
     self.isGathering = isGathering
     guard isGathering else { return numberCommands() }
     guard holding == nil else { return }
-    holding = loop.schedule(after: Self.gatheringMilliseconds) { [self] in
+    holding = loop.schedule(after: CallInbox.gatheringMilliseconds) { [self] in
       holding = nil
       numberCommands()
     }
@@ -147,7 +149,7 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
     if let handler = call.handler.take() {
       handler(call)
     } else {
-      answer(call, isSuccess: (try? result.get()) != nil)
+      call.inbox.take()?.answer(call.task, isSuccess: (try? result.get()) != nil)
     }
     if !unnumbered.isEmpty { numberCommands() }
   }
@@ -196,7 +198,7 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
   /// then on two groups take turns, each with its own syncs.
   private func isHoldingCommands() -> Bool {
     guard holding != nil else { return false }
-    if isGathering || numberedCount > 0, unnumbered.count < Self.gatheredMax { return true }
+    if isGathering || numberedCount > 0, unnumbered.count < CallInbox.gatheredMax { return true }
     holding.take()?.cancel()
     return false
   }

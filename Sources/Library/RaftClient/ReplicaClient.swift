@@ -10,6 +10,8 @@ import RaftTransport
 /// cancelled, its call ends at once. If the program releases a client that is still open, it closes in the background.
 public final class ReplicaClient<State: TypedStateMachine>: Sendable {
   private let runner: RemoteCallRunner
+  private let inbox: CallInbox
+  @usableFromInline let commands: CommandRunners
   private let timeout: Duration
   private let tracer = CallTracing.installed()
 
@@ -32,8 +34,9 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
     _ addresses: [String], security: TransportSecurity?, timeout: Duration, on loop: EventLoop,
     observer: (any RemoteCallObserver)? = nil
   ) async throws {
+    let commands = CommandRunners(of: State.self)
     let fault = addresses.isEmpty ? "a client needs the address of a replica" : nil
-    if let fault = fault ?? State.faultOfCommands ?? State.faultOfQueries {
+    if let fault = fault ?? State.faultOfCommands ?? State.faultOfQueries ?? commands.fault {
       throw ReplicaOptionsError(faults: [fault])
     }
     let pool = ReplicaLinkPool(
@@ -41,8 +44,9 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
       types: ClientTypes(of: State.self),
       on: loop)
     (runner, self.timeout) = (RemoteCallRunner(pool, observer: observer), timeout)
+    (inbox, self.commands) = (CallInbox(on: loop, for: runner), commands)
     let call = RemoteCall(.view, until: loop.milliseconds + timeout.wholeMilliseconds)
-    let ending = await runner.run(call)
+    let ending = await inbox.run(call)
     switch ending == .answered ? call.result : .failure(.notExecuted(.deadline)) {
     case .success: loop.async { [runner] in runner.followMembers() }
     case .failure(.refused(let text)): throw ReplicaClientError(.refused, text)
@@ -68,13 +72,13 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
   public func propose<Command: TypedCommand<State>>(
     _ command: Command, idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async throws -> Command.Reply {
-    try Command.checkListing()
-    let wrapped = AnyTypedCommand(command)
+    let (coder, wrapped) = (try commands.coder(of: Command.self, in: State.self), AnyTypedCommand(command))
     try State.validate(wrapped)
+    var writer = ByteWriter(capacity: 64)
+    guard coder.encode(command, into: &writer) else { throw ReplicaError.notExecuted(.unreadable) }
     let bytes = try await perform(
-      CodableMachine<State>.Command(wrapped).encoded(), named: Command.name,
-      version: State.version(of: wrapped),
-      key: idempotencyKey, timeout: timeout)
+      writer.bytes, named: Command.name, version: State.version(of: wrapped), key: idempotencyKey,
+      timeout: timeout)
     return try CodableCommandResult<Command>.reply(in: bytes)
   }
 
@@ -120,7 +124,7 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
       kind, request, until: runner.loop.milliseconds + (timeout ?? self.timeout).wholeMilliseconds)
     if let span { call.request.trace = Array(span.headers.prefix(CallRequest.traceTextsMax)) }
     let error: any Error
-    switch await runner.run(call) {
+    switch await inbox.run(call) {
     case .answered:
       switch call.result {
       case .success(let bytes):

@@ -23,7 +23,7 @@ package struct RequestFailoverState: Sendable {
     }
 
     let kind: Kind
-    let mayHaveRun: Bool
+    package let mayHaveRun: Bool
     /// Whether every copy of the request gets this answer, so that no earlier one has taken effect either.
     let isVerdict: Bool
 

@@ -16,10 +16,12 @@ public struct SessionStamp: ByteCodable, Hashable {
   public var owner: UInt64
 
   /// The stamp of a command outside any session. A retry may run twice.
-  public static let none = SessionStamp(session: 0, sequence: 0, lowestUnacknowledged: 0)
+  @inlinable public static var none: SessionStamp {
+    SessionStamp(session: 0, sequence: 0, lowestUnacknowledged: 0)
+  }
 
   /// Creates the stamp of one command.
-  public init(session: UInt64, sequence: UInt64, lowestUnacknowledged: UInt64, owner: UInt64 = 0) {
+  @inlinable public init(session: UInt64, sequence: UInt64, lowestUnacknowledged: UInt64, owner: UInt64 = 0) {
     self.session = session
     self.sequence = sequence
     self.lowestUnacknowledged = lowestUnacknowledged

@@ -6,6 +6,8 @@ public struct UnsupportedCommandError: Error, Hashable, Sendable, CustomStringCo
   /// The address of a member that lacks it.
   public let member: String
 
+  package init(field: String, member: String) { (self.field, self.member) = (field, member) }
+
   /// A description for logs.
   public var description: String {
     "not executed: the command uses '\(field)', which the code of member \(member) lacks; leave it out until all members "

@@ -4,12 +4,12 @@ package enum WriteFailure: Error, Sendable {
   case replica(ReplicaError)
   case idempotencyKey(IdempotencyKeyError)
 
-  static func notExecuted(_ reason: ReplicaError.Reason) -> Self { .replica(.notExecuted(reason)) }
-  static func unknown(_ reason: ReplicaError.Reason) -> Self { .replica(.unknown(reason)) }
+  package static func notExecuted(_ reason: ReplicaError.Reason) -> Self { .replica(.notExecuted(reason)) }
+  package static func unknown(_ reason: ReplicaError.Reason) -> Self { .replica(.unknown(reason)) }
 
   /// The error that a public method throws.
   @usableFromInline
-  var publicError: any Error {
+  package var publicError: any Error {
     switch self {
     case .replica(let error): error
     case .idempotencyKey(let error): error
@@ -18,7 +18,7 @@ package enum WriteFailure: Error, Sendable {
 
   /// The error of a write without an idempotency key.
   @usableFromInline
-  var withoutKey: ReplicaError {
+  package var withoutKey: ReplicaError {
     guard case .replica(let error) = self else {
       preconditionFailure("only a write with an idempotency key is rejected for its key")
     }

@@ -81,7 +81,7 @@ extension StateMachine {
   @inlinable public static func validate(_ command: Command) {}
 
   /// Returns the level that every version supports.
-  public static func level(of command: Command) -> UInt8 { FeatureLevel.lowest }
+  @inlinable public static func level(of command: Command) -> UInt8 { FeatureLevel.lowest }
 
   /// Returns 0, so the data counts as empty.
   public var dataBytes: Int { 0 }

@@ -50,8 +50,13 @@ extension AnyTypedCommand: CompositeCommandType {
 /// The reply or the refusal of any command of a ``TypedStateMachine``.
 public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, CustomStringConvertible {
   @usableFromInline let stored: any StoredCommandResult
+  /// Whether the command has thrown.
+  @usableFromInline let isRefusal: Bool
 
-  @inlinable init<Command: TypedCommand>(_ stored: CodableCommandResult<Command>) { self.stored = stored }
+  @inlinable init<Command: TypedCommand>(_ stored: CodableCommandResult<Command>) {
+    if case .failure = stored.result { isRefusal = true } else { isRefusal = false }
+    self.stored = stored
+  }
 
   /// Returns the reply or the refusal; nil if it belongs to another type of command.
   @inlinable
@@ -85,20 +90,17 @@ extension AnyTypedReply: SelfWritingOutcome {
 
 @usableFromInline
 protocol StoredCommandResult: Sendable, CustomStringConvertible {
-  /// Whether the command has thrown.
-  var isRefusal: Bool { get }
-
   /// Writes the result under the name of its command.
   func write(into writer: inout some OutcomeWriter) throws
 }
 
 @usableFromInline
-struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodable {
+package struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodable {
   @usableFromInline let result: Result<Command.Reply, Command.Failure>
 
   @inlinable init(_ result: Result<Command.Reply, Command.Failure>) { self.result = result }
 
-  @usableFromInline init(from decoder: any Decoder) throws {
+  @usableFromInline package init(from decoder: any Decoder) throws {
     result = try CodableOutcomeWrapper(from: decoder).value
   }
 
@@ -111,8 +113,7 @@ struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodab
     try result.write(into: &writer)
   }
 
-  @inlinable var isRefusal: Bool { if case .failure = result { true } else { false } }
-  @usableFromInline var description: String { "\(result)" }
+  @usableFromInline package var description: String { "\(result)" }
 }
 
 extension TypedStateMachine {

@@ -1,7 +1,12 @@
+import RaftStore
+
 // Counter-example to trusting the copy of a struct: its field is an object with a sum. The snapshot of entry 497 is written
 // while three more additions are applied, and after a restart, 500 additions read 503.
 
-extension CodableMachine: DeepCopyableStateMachine {
+extension CodableMachine {
+  package func freeze(in view: MachineStateView?) -> Self { unshared() }
+
+  /// Returns a copy that shares no object with this machine.
   func unshared() -> Self {
     // If the state can't be encoded, the snapshot says why.
     guard Self.holdsObject(state, depth: 12),

@@ -1,19 +1,16 @@
 import RaftCore
 
 extension CodableMachine.Outcome: FieldComparableOutcome {
-  func encoded(upTo bytesMax: Int) -> Bytes? {
+  package func encoded(upTo bytesMax: Int) -> Bytes? {
     guard State.Outcome.self != Void.self else { return [] }
-    let budget = EncodingBudget(bytes: bytesMax)
-    guard let tree = try? CodableTreeEncoder.encode(CodableOutcomeWrapper(value), at: .root, within: budget)
+    var out = BoundedOutcomeWriter(budget: EncodingBudget(bytes: bytesMax))
+    guard (try? CodableOutcomeWrapper.write(value, into: &out)) != nil, !out.budget.isExceeded,
+      out.writer.count <= bytesMax
     else { return nil }
-    budget.charge(for: .done(tree))
-    guard !budget.isExceeded else { return nil }
-    var writer = ByteWriter(capacity: 64)
-    tree.write(into: &writer)
-    return writer.bytes
+    return out.writer.bytes
   }
 
-  func differs(from bytes: Bytes) -> Bool {
+  package func differs(from bytes: Bytes) -> Bool {
     var reader = ByteReader(bytes)
     guard let replayed = pattern, let recorded = try? CodableValueTree(from: &reader, depth: 100) else {
       return false

@@ -98,10 +98,10 @@ extension CodableMachine {
   }
 }
 
-extension CodableMachine: TableMachine {
+extension CodableMachine {
   package var hasTables: Bool { !tables.slots.isEmpty }
 
-  package mutating func keepTables(in stored: MachineState) {
+  package mutating func attach(to stored: MachineState) {
     let database = TableDatabase(in: stored, for: tables.slots)
     self.database = database
     do {

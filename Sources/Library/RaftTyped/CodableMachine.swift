@@ -6,6 +6,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   /// Your machine.
   public internal(set) var state: State
   let emptiedFields = DefaultedMissingFields()
+  package let runners = CommandRunners(of: State.self)
   var tables: MachineTables
   var queues = MachineQueues()
   /// It is nil without timers and outboxes.
@@ -61,7 +62,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     /// The outcome.
     public let value: State.Outcome
 
-    init(_ value: State.Outcome) { self.value = value }
+    @inlinable package init(_ value: State.Outcome) { self.value = value }
 
     public var description: String { String(describing: value) }
 
@@ -88,28 +89,58 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   public static var version: Int { State.version }
 
-  public static func version(of command: Command) -> Int { State.version(of: command.value) }
+  @inlinable public static func version(of command: Command) -> Int { State.version(of: command.value) }
 
   @inlinable public static func validate(_ command: Command) throws { try State.validate(command.value) }
 
   public mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome {
     emptiedFields.add(command.emptied)
-    if tables.slots.isEmpty { return Outcome(state.apply(command.value, at: context)) }
-    guard let apply = queueRules?.apply else { return applyToTables(command, at: context) }
+    guard let apply = queueRules?.apply else { return applyOwn(command, at: context) }
     return apply(&self, command, context)
   }
 
-  mutating func applyToTables(_ command: Command, at context: ApplyContext) -> Outcome {
+  /// Applies a command of the program.
+  mutating func applyOwn(_ command: Command, at context: ApplyContext) -> Outcome {
+    var outcome: State.Outcome?
+    let refusal = runCommand(at: context) { [isRefusal] state in
+      let own = state.assumingMemoryBound(to: State.self).pointee.apply(command.value, at: context)
+      outcome = .some(own)
+      return isRefusal?(own) ?? false
+    }
+    if let refusal { return self.outcome(for: refusal) }
+    guard let outcome else { preconditionFailure("the command has run") }
+    return Outcome(outcome)
+  }
+
+  /// Lets a command of the program change the state, and then keeps or undoes what it did to tables and outboxes.
+  ///
+  /// - Parameter command: Gets the address of the state, and returns whether it has thrown.
+  /// - Returns: The error of a full outbox that has refused the command.
+  @inline(__always)
+  mutating func runCommand(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool)
+    -> OutboxFullError?
+  {
+    if tables.slots.isEmpty {
+      _ = withUnsafeMutablePointer(to: &state) { command($0) }
+    } else if queues.isEmpty {
+      _ = runOnTables(at: context, command)
+    } else {
+      return runWithQueues(at: context, command)
+    }
+    return nil
+  }
+
+  /// Does the same without looking at outboxes, and returns whether the command has thrown.
+  mutating func runOnTables(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool) -> Bool {
     database?.access.setInUse(true)
     defer { database?.access.setInUse(false) }
-    withUnsafeMutablePointer(to: &state) { tables.beginCommand(in: $0) }
-    let outcome = state.apply(command.value, at: context)
-    let hasThrown = isRefusal?(outcome) ?? false
-    withUnsafeMutablePointer(to: &state) { state in
+    return withUnsafeMutablePointer(to: &state) { state in
+      tables.beginCommand(in: state)
+      let hasThrown = command(state)
       tables.endCommand(in: state, version: context.machineVersion, hasThrown: hasThrown)
       database?.measureChanges(in: state)
+      return hasThrown
     }
-    return Outcome(outcome)
   }
 
   public func read(_ query: @Sendable (State) -> any Sendable) -> any Sendable {
@@ -122,9 +153,21 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public var dataBytes: Int { database?.bytes ?? 0 }
 }
 
+extension CodableMachine {
+  /// Throws if no replica can run the machine.
+  package static func checkTypes() throws {
+    guard CodableOutcomeWrapper<State.Outcome>.isPossible else {
+      throw ReplicaOptionsError(
+        faults: [
+          "\(State.self).apply returns \(State.Outcome.self), which must be Codable, Void, or a Result of those"
+        ])
+    }
+  }
+}
+
 extension TypedStateMachine {
   fileprivate static var refusalTest: Any {
-    { $0.stored.isRefusal } as @Sendable (AnyTypedReply<Self>) -> Bool
+    { $0.isRefusal } as @Sendable (AnyTypedReply<Self>) -> Bool
   }
 }
 

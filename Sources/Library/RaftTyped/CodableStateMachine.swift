@@ -47,6 +47,10 @@ public protocol CodableStateMachine: Codable, Sendable {
   /// field's coding key, or a path of them, as in `bank.accounts`. Keep each entry for good; see
   /// <doc:UpgradingYourMachine#Turn-a-dictionary-into-a-table>. By default, there are none.
   static var convertedTables: [String: Int] { get }
+
+  /// Makes the code that decodes and applies its commands. As a requirement, it is compiled for each machine, and so looks up no types.
+  @_documentation(visibility: package)
+  static func makeRunners() -> [CommandRunner]
 }
 
 extension CodableStateMachine {

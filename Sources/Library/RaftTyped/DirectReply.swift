@@ -3,7 +3,7 @@ import RaftCore
 extension CodableCommandResult {
   /// Returns the reply in the bytes of an outcome, or throws its refusal.
   @usableFromInline
-  static func reply(in bytes: Bytes) throws -> Command.Reply {
+  package static func reply(in bytes: Bytes) throws -> Command.Reply {
     if let reply = readDirectly(bytes) { return reply }
     // An outcome has no limit of its own, because stored ones must stay readable. Two of its levels are wrappers.
     guard (try? CodedBytes(bytes, depth: CodableValueCodec.callDepthMax + 2)) != nil,

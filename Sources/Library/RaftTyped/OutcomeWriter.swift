@@ -25,6 +25,19 @@ extension ByteWriter: OutcomeWriter {
   mutating func finishEmpty() { CodableValueTree.write(.fields, 0, into: &self) }
 }
 
+/// Writes an outcome unless it exceeds a budget.
+struct BoundedOutcomeWriter: OutcomeWriter {
+  var writer = ByteWriter(capacity: 64)
+  let budget: EncodingBudget
+
+  mutating func enter(_ name: String) { writer.enter(name) }
+  mutating func finishEmpty() { writer.finishEmpty() }
+
+  mutating func finish(with value: some Encodable) throws {
+    try CodableByteEncoder.write(value, into: &writer, within: budget)
+  }
+}
+
 /// Passes an outcome to any `Encoder`.
 struct EncodingOutcomeWriter: OutcomeWriter {
   private let encoder: any Encoder

@@ -31,6 +31,11 @@ public protocol TypedCommand<State>: Codable, Sendable {
   ///   ``Table``. Other fields keep theirs, so throw before you change those.
   func apply(to state: inout State, at context: ApplyContext) throws(Failure) -> Reply
 
+  /// Whether the library may read and write the command's fields in memory, instead of calling its `Codable` methods. Declare it only
+  /// for a struct whose conformance the compiler makes, without `CodingKeys`. The stored bytes stay the same. The default is
+  /// false; see <doc:CommandsAndRetries#Make-a-command-cheaper>.
+  static var hasPlainFields: Bool { get }
+
   /// Exists only for replies that can be stored. A constraint on ``Reply`` would exclude `Void`.
   @_documentation(visibility: package)
   static func requireCodableReply()
@@ -39,17 +44,24 @@ public protocol TypedCommand<State>: Codable, Sendable {
   /// so looks up no types.
   @_documentation(visibility: package)
   func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State>
+
+  /// Makes the code that decodes and applies the command. It is a requirement for the same reason.
+  @_documentation(visibility: package)
+  static func makeRunner(isOfLibrary: Bool) -> CommandRunner
 }
 
 extension TypedCommand {
   /// The first version.
-  public static var version: Int { 1 }
+  @inlinable public static var version: Int { 1 }
+
+  /// The command is coded by its `Codable` methods.
+  @inlinable public static var hasPlainFields: Bool { false }
 
   /// Accepts the command.
   @inlinable public func validate() {}
 
   /// The version of the type.
-  public var minimumMachineVersion: Int { Self.version }
+  @inlinable public var minimumMachineVersion: Int { Self.version }
 
   @_documentation(visibility: package)
   @available(
@@ -113,7 +125,7 @@ extension TypedStateMachine {
   public static func validate(_ command: AnyTypedCommand<Self>) throws { try command.value.validate() }
 
   /// The mistake in ``commands``; nil if there is none.
-  static var faultOfCommands: String? {
+  package static var faultOfCommands: String? {
     for (position, command) in commands.enumerated() {
       if let other = commands[..<position].first(where: { $0.name == command.name }) {
         return
@@ -132,9 +144,8 @@ extension TypedStateMachine {
 
 extension TypedCommand {
   /// Throws unless the stored name leads back to this type.
-  @usableFromInline
   static func checkListing() throws(ReplicaOptionsError) {
     if isListed { return }
-    throw ReplicaOptionsError(faults: ["\(Self.self) is missing from \(State.self).commands"])
+    throw .unlisted(Self.self, in: State.self)
   }
 }

@@ -28,12 +28,12 @@ extension TypedQuery {
   /// Accepts the query.
   public func validate() {}
 
-  func result(in state: State) -> Result<Reply, Failure> {
+  package func result(in state: State) -> Result<Reply, Failure> {
     do throws(Failure) { return .success(try read(from: state)) } catch { return .failure(error) }
   }
 
   /// Answers the query for a client. The first byte says whether a reply or a refusal follows.
-  func encodedResult(in state: State) -> Bytes {
+  package func encodedResult(in state: State) -> Bytes {
     var writer = ByteWriter(capacity: 64)
     switch result(in: state) {
     case .success(let reply):
@@ -46,7 +46,7 @@ extension TypedQuery {
     return writer.bytes
   }
 
-  static func result(decoding bytes: Bytes) throws(MalformedBytes) -> Result<Reply, Failure> {
+  package static func result(decoding bytes: Bytes) throws(MalformedBytes) -> Result<Reply, Failure> {
     var reader = ByteReader(bytes)
     var attempt: SharedDecodingState?
     let depth = CodableValueCodec.callDepthMax
@@ -56,7 +56,7 @@ extension TypedQuery {
   }
 
   /// Throws unless the name leads back to this type.
-  static func checkListing() throws(ReplicaOptionsError) {
+  package static func checkListing() throws(ReplicaOptionsError) {
     if let listed = State.queryType(named: name), listed == Self.self { return }
     throw ReplicaOptionsError(faults: [
       "\(Self.self) is missing from \(State.self).queries, which must have the type [any TypedQuery<\(State.self)>.Type]"
@@ -80,7 +80,7 @@ extension TypedStateMachine {
   }
 
   /// The mistake in ``queries``; nil if there is none.
-  static var faultOfQueries: String? {
+  package static var faultOfQueries: String? {
     for query in queries {
       guard let first = queryType(named: query.name), ObjectIdentifier(first) != ObjectIdentifier(query)
       else { continue }
@@ -91,21 +91,21 @@ extension TypedStateMachine {
 }
 
 /// Any query of a ``TypedStateMachine``, encoded like an ``AnyTypedCommand``.
-struct AnyTypedQuery<State: TypedStateMachine>: Codable, ByteCodable, CompositeCommandType {
-  let value: any TypedQuery<State>
+package struct AnyTypedQuery<State: TypedStateMachine>: Codable, ByteCodable, CompositeCommandType {
+  package let value: any TypedQuery<State>
 
   static var commandTypes: [(name: String, type: Any.Type)] { State.queries.map { ($0.name, $0) } }
 
-  init(_ value: some TypedQuery<State>) { self.value = value }
+  package init(_ value: some TypedQuery<State>) { self.value = value }
 
-  var name: String { type(of: value).name }
+  package var name: String { type(of: value).name }
 
-  func encode(to encoder: any Encoder) throws {
+  package func encode(to encoder: any Encoder) throws {
     var fields = encoder.container(keyedBy: IndexCodingKey.self)
     try fields.encode(value, forKey: IndexCodingKey(stringValue: name))
   }
 
-  init(from decoder: any Decoder) throws {
+  package init(from decoder: any Decoder) throws {
     let fields = try decoder.container(keyedBy: IndexCodingKey.self)
     guard case let keys = fields.allKeys, keys.count == 1,
       let type = State.queryType(named: keys[0].stringValue)
@@ -116,9 +116,9 @@ struct AnyTypedQuery<State: TypedStateMachine>: Codable, ByteCodable, CompositeC
     self = try type.query(in: fields)
   }
 
-  func encode(into writer: inout ByteWriter) { CodableValueCodec.write(self, into: &writer) }
+  package func encode(into writer: inout ByteWriter) { CodableValueCodec.write(self, into: &writer) }
 
-  init(from reader: inout ByteReader) throws(MalformedBytes) {
+  package init(from reader: inout ByteReader) throws(MalformedBytes) {
     var attempt: SharedDecodingState?
     // The limit keeps a client from overflowing the stack.
     self = try CodableValueCodec.read(

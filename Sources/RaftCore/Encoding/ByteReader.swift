@@ -22,12 +22,14 @@ public struct ByteReader: Sendable {
   @usableFromInline var place: Int
   /// The offset of the next read from the start of the buffer.
   @inlinable public var offset: Int { place }
+  /// All bytes, including those before the ``offset`` and after the remaining ones.
+  @inlinable package var array: Bytes { bytes }
 
   /// Creates a reader for all of `bytes`.
   public init(_ bytes: Bytes) { self.init(bytes, in: 0..<bytes.count) }
 
   /// Creates a reader for `bytes[range]`.
-  public init(_ bytes: Bytes, in range: Range<Int>) {
+  @inlinable public init(_ bytes: Bytes, in range: Range<Int>) {
     precondition(range.lowerBound >= 0 && range.upperBound <= bytes.count, "the range lies within the bytes")
     self.bytes = bytes
     place = range.lowerBound
@@ -84,7 +86,7 @@ public struct ByteReader: Sendable {
   }
 
   /// Reads a length, and returns a reader for that many bytes without copying them.
-  public mutating func readPart() throws(MalformedBytes) -> ByteReader {
+  @inlinable public mutating func readPart() throws(MalformedBytes) -> ByteReader {
     let count = try readCount(elementBytes: 1)
     defer { place += count }
     return ByteReader(bytes, in: offset..<(offset + count))

@@ -3,9 +3,13 @@ package enum SystemClock {
   #if canImport(Darwin)
   /// A clock that never goes backward, and includes time asleep.
   package static var continuous: clockid_t { CLOCK_MONOTONIC }
+  /// A clock that is quick to read, and moves only every few milliseconds.
+  package static var coarse: clockid_t { CLOCK_MONOTONIC_RAW_APPROX }
   #else
   /// A clock that never goes backward, and includes time asleep.
   package static var continuous: clockid_t { CLOCK_BOOTTIME }
+  /// A clock that is quick to read, and moves only every few milliseconds.
+  package static var coarse: clockid_t { CLOCK_MONOTONIC_COARSE }
   #endif
 
   /// Returns the time of a clock in nanoseconds.

@@ -34,12 +34,12 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   private(set) var answered = LogIndex.zero
 
   init(_ program: SimulatedProgram<Machine>, options: ReplicaOptions, seed: UInt64) {
-    let machine = ObservedMachine(program.machine, invariants: program.invariants, seed: seed)
+    journal = CommandJournal(of: program.machine)
+    let machine = ObservedMachine(
+      program.machine, invariants: program.invariants, journal: journal, seed: seed)
     var options = options
     options.machineVersion = UInt32(clamping: Machine.version)
     applier = Applier(machine, options: options)
-    journal = CommandJournal(of: program.machine)
-    applier.transactions = journal
   }
 
   /// The first invariant that the committed commands have broken.
@@ -53,7 +53,6 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
         try checkOrigin(of: entry, report)
         try applier.begin(entry)
         while let (stamp, effect) = try applier.next() {
-          applier.transactions?.commit()
           note(effect, stamp, at: entry.id.index, report)
           allow(-1, copiesOf: stamp, report)
           checkRevision(after: effect, report)

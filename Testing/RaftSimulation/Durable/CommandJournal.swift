@@ -4,23 +4,23 @@ import RaftReplica
 /// The transactions of a reference machine in its own files, which note each command.
 ///
 /// It is `@unchecked Sendable` because a simulation runs on one thread.
-final class CommandJournal<Machine: StateMachine>: MachineTransactions, @unchecked Sendable {
+final class CommandJournal<Machine: StateMachine>: @unchecked Sendable {
   private(set) var inputs: [Invariant<Machine>.Input] = []
   private(set) var outcomes: [Machine.Outcome] = []
-  private let files: any MachineTransactions<Machine.Command, Machine.Outcome>
+  private var files: any HostedMachine
 
-  /// Returns nil for a machine that has no open files.
+  /// Returns nil for a machine without files of its own.
   init?(of machine: Machine) {
-    guard let files = machine.transactions else { return nil }
-    self.files = files
+    guard Machine.traits.hasOwnFiles else { return nil }
+    files = machine.hosted
   }
 
+  /// Applies a command in a transaction of its own.
   func apply(_ command: Machine.Command, at context: ApplyContext) throws(MalformedBytes) -> Machine.Outcome {
-    let outcome = try files.apply(command, at: context)
+    let outcome = try files.apply(decoded: BoxedCommand(command), at: context).value(as: Machine.Outcome.self)
+    files.commit()
     inputs.append((command, context))
     outcomes.append(outcome)
     return outcome
   }
-
-  func commit() { files.commit() }
 }

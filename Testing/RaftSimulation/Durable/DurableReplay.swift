@@ -43,9 +43,8 @@ struct DurableReplay<Durable: DurableStateMachine> {
   /// The state before a command is a second machine, which stays one command behind.
   private func stepper() throws -> Invariant<Machine>.Stepper {
     func run(_ input: Invariant<Machine>.Input, in machine: Machine) throws -> Durable.Outcome {
-      guard let files = machine.transactions else { throw StoreError.failed("\(Durable.self) is not open") }
-      defer { files.commit() }
-      return try files.apply(input.command, at: input.context)
+      defer { machine.commit() }
+      return try machine.run(input.command, at: input.context)
     }
     let (before, after) = (try opened(), try opened())
     var previous: Invariant<Machine>.Input?

@@ -37,7 +37,7 @@ struct Invariant<Machine: StateMachine>: Sendable {
       size = max(1, size / 2)
     }
     let advance = try? begin()
-    func describe(_ machine: Machine) -> String { Machine.hasOwnFiles ? "" : excerpt(of: machine) }
+    func describe(_ machine: Machine) -> String { Machine.traits.hasOwnFiles ? "" : excerpt(of: machine) }
     return BrokenInvariant(
       name: name, seed: seed, expected: shortest.verdict.mismatch?.expected ?? "",
       actual: shortest.verdict.mismatch?.actual ?? "",

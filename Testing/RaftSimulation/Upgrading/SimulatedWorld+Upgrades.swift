@@ -32,6 +32,7 @@ extension SimulatedWorld {
   /// Returns the options of the code that is installed on a host.
   func options(isUpgraded: Bool) -> ReplicaOptions {
     var options = options
+    options.isSimulated = true
     options.featureLevel = isUpgraded ? program.levels.new : program.levels.old
     options.machineVersion = UInt32(clamping: isUpgraded ? Machine.version : program.firstVersion)
     return options

@@ -139,7 +139,7 @@ final class SimulatedNode<Machine: StateMachine> {
     self.kind = kind
     if kind == .memory { file = ClusterMembership.MemberFileState(note: nil, isDamaged: false) }
     device = SimulatedDevice(
-      keepsState: keepsState && Machine.self is any StoredStateMachine.Type, seed: id.rawValue)
+      keepsState: keepsState && Machine.traits.isStored, seed: id.rawValue)
     self.id = id
     self.address = address
     self.configuration = configuration

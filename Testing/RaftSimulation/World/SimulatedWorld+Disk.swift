@@ -192,7 +192,7 @@ extension SimulatedWorld {
     let node = nodes[slot]
     chooseFormat(for: node)
     node.store = try node.device.openStore(isSynced: !node.isUnsynced, segmentsLevel: node.segmentsLevel)
-    var found = try node.store.recover(isSparing: Machine.self is any StoredStateMachine.Type)
+    var found = try node.store.recover(isSparing: Machine.traits.isStored)
     var identity =
       try node.store.identity() ?? NodeIdentity(node: node.id, cluster: nil, address: node.address)
     if found != nil, identity.cluster == nil {

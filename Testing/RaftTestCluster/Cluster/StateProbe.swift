@@ -22,7 +22,7 @@ struct StateProbe: Sendable {
 
   /// Returns other snapshots of the state in a snapshot.
   private static func rewrite<Machine: StateMachine>(_ bytes: Bytes, blank: () -> Machine) -> [Bytes] {
-    guard !Machine.hasOwnFiles else { return [] }
+    guard !Machine.traits.hasOwnFiles else { return [] }
     // All copies exist at once, because the order of a collection depends on its address.
     let machines = (0..<Self.copies).compactMap { _ -> Machine? in
       var machine = blank()

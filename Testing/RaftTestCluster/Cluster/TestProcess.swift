@@ -67,16 +67,16 @@ package struct TestProcessLocation: @unchecked Sendable {
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)? = { _, _, _ in nil
     }
   ) throws -> Replica<Machine> {
-    guard folder != nil || !Machine.hasOwnFiles else {
+    guard folder != nil || !Machine.traits.hasOwnFiles else {
       throw run.error("a DurableMachine needs `in: folder`")
     }
     // Every other node keeps its tables in a database, so that a test meets both stores.
-    let hasDatabase = (machine as? any TableMachine)?.hasTables == true && system.host % 2 == 1
+    let hasDatabase = machine.hosted.hasTables && system.host % 2 == 1
     let disk =
       system.machine.disk
       ?? SimulatedDisk(
-        seed: system.random.next(), keepsState: hasDatabase || Machine.self is any StoredStateMachine.Type,
-        folder: Machine.hasOwnFiles ? folder : nil)
+        seed: system.random.next(), keepsState: hasDatabase || Machine.traits.isStored,
+        folder: Machine.traits.hasOwnFiles ? folder : nil)
     system.machine.disk = disk
     var options = options
     options.checks?.folder = nil

@@ -169,17 +169,6 @@ package final class KeyValueFastPaths: MachineFastPaths {
   ) -> KeyValueMachine {
     machine.detached(in: view, for: long)
   }
-
-  package func correctTime(of machine: inout KeyValueMachine, to offset: LogToWallClockOffset) {
-    machine.keyspace.correctTime(to: offset)
-  }
-
-  package func follow(_ split: Split?, in machine: inout KeyValueMachine) { machine.follow(split) }
-
-  package func resume(_ machine: inout KeyValueMachine, at level: UInt8) {
-    machine.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level))
-    machine.keepCounts()
-  }
 }
 
 extension KeyValueMachine: MachineWithHooks {

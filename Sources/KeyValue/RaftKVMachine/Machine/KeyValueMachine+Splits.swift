@@ -6,7 +6,7 @@ import RaftText
 
 extension KeyValueMachine {
   /// Applies the step of a split, unless that is done. Without a split, no log can end a freeze any more, so an operator must decide.
-  mutating func follow(_ split: Split?) {
+  package mutating func follow(_ split: Split?) {
     var claims = keyspace.claims
     guard let split else {
       guard !claims.isEmpty else { return }
@@ -134,7 +134,7 @@ extension KeyValueMachine {
   }
 }
 
-extension KeyValueMachine: SplittableMachine {
+extension KeyValueMachine {
   package func hasPruned(afterSplit id: UInt64) -> Bool {
     keyspace.claims.latestCommitted >= id && !keyspace.claims.isPruning
   }

@@ -57,16 +57,14 @@ extension ByteWriter {
     _ kind: OperationKind, _ stamp: SessionStamp, _ command: (inout ByteWriter) -> Void
   ) -> Range<Int> {
     let start = count
-    write(UInt32(0))
-    if stamp == .none {
-      write(kind.rawValue)
-    } else {
-      write(kind.rawValue | WriteBatchFormat.stampFlag)
-      stamp.encode(into: &self)
-    }
+    let hasStamp = stamp.session | stamp.sequence | stamp.lowestUnacknowledged | stamp.owner != 0
+    let mark = kind.rawValue | (hasStamp ? WriteBatchFormat.stampFlag : 0)
+    withUnsafeBytes(of: (UInt32(0), mark)) { bytes.append(contentsOf: $0) }
+    if hasStamp { stamp.encode(into: &self) }
     let commandStart = count
     command(&self)
-    overwrite(UInt32(clamping: count - start - 4), at: start)
+    let length = UInt32(clamping: count - start - 4)
+    _ = bytes.overwrite(from: start) { $0.append(littleEndian: length) }
     return commandStart..<count
   }
 }

@@ -102,11 +102,7 @@ struct PendingClientWrites: Sendable {
     _ kind: OperationKind, _ stamp: SessionStamp, ticket: UInt64, deadline: Deadline, bytesMax: Int,
     isReadable: (ByteReader) -> Bool, _ command: (inout ByteWriter) -> Void
   ) -> AddResult {
-    if !isLastOpen {
-      var batch = Batch(capacity: 512)
-      swap(&batch.operations, &spareOperations)
-      batches.append(batch)
-    }
+    if !isLastOpen { beginBatch(capacity: 512) }
     let place = batches.count - 1
     let start = batches[place].writer.count
     let encoded = batches[place].writer.writeOperation(kind, stamp, command)
@@ -119,13 +115,41 @@ struct PendingClientWrites: Sendable {
       if batches[place].operations.isEmpty { batches.removeLast() }
       return fits ? .unreadable : .large(bytes[encoded])
     }
-    batches[place].operations.append(.init(ticket: ticket, deadline: deadline, end: end))
+    didAdd(start..<end, to: place, ticket: ticket, deadline: deadline)
+    return .added
+  }
+
+  /// Adds one of the operations of a ``WriteGroup``. It must fit into an entry.
+  @inline(__always)
+  mutating func add(_ operation: Range<Int>, of group: Bytes, ticket: UInt64, deadline: Deadline) {
+    if !isLastOpen {
+      let rest = min(group.count - operation.lowerBound, Self.batchBytesMax + operation.count)
+      beginBatch(capacity: WriteBatchFormat.headerBytes + rest)
+    }
+    let place = batches.count - 1
+    let start = batches[place].writer.count
+    group.withUnsafeBufferPointer {
+      batches[place].writer.bytes.append(contentsOf: UnsafeBufferPointer(rebasing: $0[operation]))
+    }
+    didAdd(start..<start + operation.count, to: place, ticket: ticket, deadline: deadline)
+  }
+
+  private mutating func beginBatch(capacity: Int) {
+    var batch = Batch(capacity: capacity)
+    swap(&batch.operations, &spareOperations)
+    batches.append(batch)
+  }
+
+  @inline(__always)
+  private mutating func didAdd(_ operation: Range<Int>, to place: Int, ticket: UInt64, deadline: Deadline) {
+    batches[place].operations.append(.init(ticket: ticket, deadline: deadline, end: operation.upperBound))
     batches[place].firstDeadline = min(batches[place].firstDeadline, deadline.ticks)
     count += 1
-    bytes += end - start
+    bytes += operation.count
     // A large write gets its own batch.
-    if end - start > Self.batchBytesMax, batches[place].operations.count > 1 { split(place, from: start) }
-    return .added
+    if operation.count > Self.batchBytesMax, batches[place].operations.count > 1 {
+      split(place, from: operation.lowerBound)
+    }
   }
 
   /// Adds a part of a large command as a batch of its own.

@@ -36,7 +36,7 @@ extension Applier: AnySnapshottableApplier {
     in store: inout some LogStore & SnapshotStore
   ) throws(StoreError) -> Applier {
     var applier = blank
-    if Machine.canKeepState, let state = try store.openState() {
+    if blank.traits.canKeepState, let state = try store.openState() {
       try applier.keep(in: state)
       try applier.checkFit(recovered)
       recovered?.appliedIndex = applier.last.index
@@ -51,7 +51,7 @@ extension Applier: AnySnapshottableApplier {
     throws(StoreError) -> Applier
   {
     var applier = self
-    if Machine.canKeepState, let state = try store.receivedState(snapshot) {
+    if traits.canKeepState, let state = try store.receivedState(snapshot) {
       try applier.keep(in: state)
       guard applier.last == snapshot.last else {
         throw .corrupt(
@@ -60,7 +60,7 @@ extension Applier: AnySnapshottableApplier {
       }
       return applier
     }
-    if Machine.canKeepState, let state = try store.newState() {
+    if traits.canKeepState, let state = try store.newState() {
       try applier.keep(in: state)
     }
     try applier.restore(snapshot, from: store)
@@ -72,7 +72,7 @@ extension Applier: AnySnapshottableApplier {
   }
 
   package mutating func prepareFlush() {
-    if state?.needsLateChanges == true { withMachine { $0.withTables { $0.prepareFlush() } } }
+    if state?.needsLateChanges == true { hosted.prepareFlush() }
   }
 
   /// Checks that the log continues from the state. If the log ends earlier, it has lost synced entries. If it

@@ -15,7 +15,7 @@ package protocol AnyApplier: AnySnapshottableApplier {
   var failure: StoreError? { get }
   var isBetweenEntries: Bool { get }
   var dataBytes: Int { mutating get }
-  var hasOwnFiles: Bool { get }
+  var traits: MachineTraits { get }
   /// The backup state that the replica keeps for the machine.
   var backupState: BackupState? { get }
   var skips: SkippedCommands { get }
@@ -34,6 +34,8 @@ package protocol AnyApplier: AnySnapshottableApplier {
   func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage
   /// Returns the name of the command at an offset of an entry; nil if it is a large one.
   func commandName(at offset: UInt32, in entry: Entry<Bytes>) -> String?
+  /// Returns whether the machine has deleted all that belongs to the other cluster of a split.
+  func hasPruned(afterSplit id: UInt64) -> Bool
   /// Decodes an outcome that a session has stored.
   func outcome(from bytes: Bytes) -> AnyOutcome?
   /// Returns the current state, which must be between two entries; nil if it can't be read.
@@ -60,22 +62,11 @@ extension AnyApplier {
 }
 
 extension Applier: AnyApplier {
-  package var hasOwnFiles: Bool { Machine.hasOwnFiles }
   package var backupState: BackupState? { backups.current }
-  package var queueBacklog: QueueBacklog? { hasQueues ? machine.queueing?.backlog : nil }
+  package var queueBacklog: QueueBacklog? { hasQueues ? hosted.backlog : nil }
   package var snapshotLabel: SnapshotMachineHeader { SnapshotMachineHeader(of: self) }
 
-  package var commandCheck: @Sendable (ByteReader) -> Bool {
-    { encoded in
-      var reader = encoded
-      do {
-        _ = try Machine.Command(from: &reader)
-        return reader.remaining == 0
-      } catch {
-        return false
-      }
-    }
-  }
+  package var commandCheck: @Sendable (ByteReader) -> Bool { { [hosted] in hosted.canDecode($0) } }
 
   package mutating func finishEntry() {
     guard !isBetweenEntries else { return }
@@ -88,6 +79,8 @@ extension Applier: AnyApplier {
   {
     idempotency.usage(at: time, level: level, millisecondsMin: millisecondsMin, bytesMax: bytesMax)
   }
+
+  package func hasPruned(afterSplit id: UInt64) -> Bool { hosted.hasPruned(afterSplit: id) }
 
   package func outcome(from bytes: Bytes) -> AnyOutcome? {
     try? BoxedOutcome<Machine.Outcome>(Machine.Outcome(decoding: bytes))
@@ -108,10 +101,6 @@ extension Applier: AnyApplier {
   package mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known) -> Void) {
     precondition(Known.self == Machine.self, "a replica has one type of machine")
     // The two types are the same, but a cast would copy the machine.
-    withMachine { machine in
-      withUnsafeMutablePointer(to: &machine) {
-        body(&UnsafeMutableRawPointer($0).assumingMemoryBound(to: Known.self).pointee)
-      }
-    }
+    hosted.lend { body(&$0.assumingMemoryBound(to: Known.self).pointee) }
   }
 }

@@ -233,12 +233,13 @@ extension Driver {
   }
 
   private mutating func complete(
-    _ ticket: UInt64, _ effect: AppliedOperationResult<AnyOutcome>, at revision: UInt64
+    _ ticket: UInt64, _ effect: AppliedOperationResult<AnyOutcome?>, at revision: UInt64
   ) {
     let result: Result<WriteResult<AnyOutcome>, WriteFailure>
     switch effect {
     case .part: return core.largeWrites.startOver()
-    case .outcome(let outcome): result = .success(.outcome(outcome))
+    case .outcome(let outcome):
+      result = outcome.map { .success(.outcome($0)) } ?? .failure(.unknown(.unreadable))
     case .repeated(let bytes):
       result = blank.outcome(from: bytes).map { .success(.outcome($0)) } ?? .failure(.unknown(.unreadable))
     case .opened(let session): result = .success(.opened(session))

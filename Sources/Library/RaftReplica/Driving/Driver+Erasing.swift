@@ -18,7 +18,7 @@ struct SplitErasure: Sendable {
     case rewritingStore(LogIndex)
   }
 
-  /// Whether the state machine is a ``SplittableMachine``.
+  /// Whether the state machine deletes such data.
   var isSupported = false
   /// Whether the node had no state when it started.
   var beganEmpty = false
@@ -39,23 +39,10 @@ struct SplitErasure: Sendable {
   var isActive = false
 }
 
-private protocol PruningApplier {
-  var isSplittable: Bool { get }
-  func hasPruned(afterSplit id: UInt64) -> Bool
-}
-
-extension Applier: PruningApplier {
-  fileprivate var isSplittable: Bool { Machine.self is any SplittableMachine.Type }
-
-  fileprivate func hasPruned(afterSplit id: UInt64) -> Bool {
-    (machine as? any SplittableMachine)?.hasPruned(afterSplit: id) ?? false
-  }
-}
-
 extension Driver {
   /// Call this once, before any input.
   mutating func prepareErasure() {
-    core.erasure.isSupported = (blank as? any PruningApplier)?.isSplittable == true
+    core.erasure.isSupported = blank.traits.isSplittable
     core.erasure.beganEmpty = core.node.lastEntry.index == .zero
   }
 
@@ -76,7 +63,7 @@ extension Driver {
     switch core.erasure.stage {
     case .pruning:
       guard freeApplier.isBetweenEntries, !core.disk.isSaving,
-        (freeApplier as? any PruningApplier)?.hasPruned(afterSplit: split.id) == true
+        freeApplier.hasPruned(afterSplit: split.id)
       else { return }
       core.beginErasing(through: split.index)
     case .compacting(let clean): core.compactForErasure(through: split.index, cleanFrom: clean)

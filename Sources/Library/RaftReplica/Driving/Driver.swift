@@ -50,8 +50,8 @@ package struct Driver: Sendable {
       isReadable: blank.commandCheck)
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
     core.machine.dataBytes = ownApplier.dataBytes
-    core.machine.mayRunAhead = !blank.hasOwnFiles
-    core.rescue.hasOwnFiles = blank.hasOwnFiles
+    core.machine.mayRunAhead = !blank.traits.hasOwnFiles
+    core.rescue.hasOwnFiles = blank.traits.hasOwnFiles
     core.rescue.gate.adopt(ownApplier.skips)
     core.disk.peakBytes = core.machine.dataBytes
     core.time.resume(ownApplier.timeOffset, at: ownApplier.last.index, of: recovered.entries)

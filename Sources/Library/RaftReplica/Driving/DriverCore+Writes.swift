@@ -48,6 +48,27 @@ extension DriverCore {
     return ticket
   }
 
+  /// Accepts the writes of a group, and returns their tickets. Exactly one completion with each will follow.
+  mutating func submit(_ group: borrowing WriteGroup, within milliseconds: UInt64?) -> Range<UInt64> {
+    let (tickets, deadline) = (
+      lastTicket + 1..<lastTicket + 1 + UInt64(group.writes.count), requestDeadline(in: milliseconds)
+    )
+    lastTicket = tickets.upperBound - 1
+    var (ticket, start) = (tickets.lowerBound, 0)
+    for write in group.writes {
+      defer { (ticket, start) = (ticket &+ 1, write.end) }
+      guard admits(ticket, level: write.level, version: write.version) else { continue }
+      if write.end - start - WriteBatchFormat.operationBytes <= options.commandBytesMax {
+        writes.add(start..<write.end, of: group.operations.bytes, ticket: ticket, deadline: deadline)
+        continue
+      }
+      let command = group.operations.bytes[start + WriteBatchFormat.unstampedBytes..<write.end]
+      let pieces = CommandChunks(command, isKeyed: group.kind.isKeyed)
+      submit(.init(ticket: ticket, stamp: .none, deadline: deadline, pieces: pieces), on: nil)
+    }
+    return tickets
+  }
+
   /// Returns whether the node accepts a write of any size. If not, it completes the write.
   private mutating func admits(_ ticket: UInt64, level: UInt8, version: Int) -> Bool {
     let reason: ReplicaError.Reason

@@ -23,6 +23,12 @@ struct RequestTicketTable<Element> {
   /// The element of a ticket.
   subscript(ticket: UInt64) -> Element? { position(of: ticket).flatMap { slots[$0].element } }
 
+  /// Returns the element of the lowest ticket that is at least `ticket`; nil if there is none, or it has been removed.
+  func first(from ticket: UInt64) -> Element? {
+    let low = (0..<slots.count).partitionPoint { slots[$0].ticket >= ticket }
+    return low < slots.count ? slots[low].element : nil
+  }
+
   private func position(of ticket: UInt64) -> Int? {
     // Most requests end in the order of their arrival.
     if !slots.isEmpty, slots[0].ticket == ticket { return 0 }

@@ -50,7 +50,16 @@ final class MachineRunner {
     running.driver.lend(to: &running.job)
     // Right after a slow command, each quick one ends its slice. Otherwise, its reply would also wait for the next slow one.
     let end = begin < running.singleCommandsUntil ? begin : begin + StateMachineActivity.sliceMilliseconds
-    use { running.job.run { loop.milliseconds >= end } }
+    let isExact = loop.world != nil || end == begin
+    var (tick, isOverdue) = (0 as UInt64, false)
+    use {
+      running.job.run {
+        // The exact clock takes as long as a small command, so it is read only when the coarse one has moved.
+        let now = isExact ? 0 : SystemClock.nanoseconds(SystemClock.coarse)
+        if isExact || exchange(&tick, with: now) != now { isOverdue = loop.milliseconds >= end }
+        return isOverdue
+      }
+    }
     guard host.running === running else { return false }
     let taken = host.readClock() - begin
     if taken >= StateMachineActivity.sliceMilliseconds { running.driver.advance(to: host.moment) }

@@ -33,7 +33,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.folder = folder
     var recovered: RecoveredState<Bytes>?
     if var sparing = store as? any PayloadSkippingLogStore {
-      recovered = try sparing.recover(isSparing: Machine.canKeepState)
+      recovered = try sparing.recover(isSparing: blank.traits.canKeepState)
       store = sparing
     } else {
       recovered = try store.recover()
@@ -57,7 +57,8 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
       try store.setIdentity(identity)
     }
     applier = try Self.applier(from: blank, &recovered, in: &store)
-    applier.state?.reclaimSpace(keeping: applier.machine.dataBytes)
+    let dataBytes = applier.dataBytes
+    applier.state?.reclaimSpace(keeping: dataBytes)
     self.recovered = recovered
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store

@@ -39,13 +39,13 @@ final class PeerCommandSchemas: Sendable {
 
   /// Returns nil unless the state machine is `Codable`.
   init?(
-    for machine: Any.Type, _ options: ReplicaOptions, directory: String?, disk: DiskQueue,
+    for machine: MachineTraits, _ options: ReplicaOptions, directory: String?, disk: DiskQueue,
     notices: ObserverBroadcaster<CheckNotice>
   ) {
-    guard let bytes = options.commandSchema, let machine = machine as? any AnyCodableMachine.Type else {
+    guard let bytes = options.commandSchema, let type = machine.commandType else {
       return nil
     }
-    (own, ownVersion) = (machine.commandSchema, options.machineVersion)
+    (own, ownVersion) = (CommandSchema(of: type), options.machineVersion)
     let warn: @Sendable (String) -> Void = {
       notices.send(
         CheckNotice(kind: .warning, description: "\($0), so an upgrade may lose a new field of a command"))

@@ -37,10 +37,6 @@ extension FrameKind {
 package struct PeerFrameLinks {
   let context: HostComponentContext
 
-  func makeHook(for machine: Any.Type) -> (any PeerFrameHook)? {
-    (machine as? any PeerFrameHookProvider.Type)?.makeFrameHook(self)
-  }
-
   package var loop: EventLoop { context.loop }
 
   /// Returns whether frames can be sent to a peer.

@@ -49,6 +49,8 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
 
   /// The callers waiting for a write, by ticket.
   var writers = RequestTicketTable<WriteWaiter>()
+  /// Those waiting for a group of writes, by its last ticket.
+  var groups = RequestTicketTable<GroupWaiter>()
   let readAhead: PrefetchState
   let machine: any AnyMachineAdapter
   /// The tickets whose callers were cancelled since the last flush.
@@ -140,7 +142,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     (diskTasks, duplicates) = (DiskTaskRunner(disk), DuplicateNodeDetector(context))
     forks = ForkShell(context) { [notable = observers.notable] in notable.send($0) }
-    frameHook = PeerFrameLinks(context: context).makeHook(for: Machine.self)
+    frameHook = machine.makeFrameHook(PeerFrameLinks(context: context))
     machineRunner = MachineRunner(
       context, machine: machine, memory: memory, progress: progress, shutdown: shutdown,
       appliedNote: appliedNote)
@@ -155,7 +157,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
       notable: observers.notable)
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
     schemas = PeerCommandSchemas(
-      for: Machine.self, options, directory: opened.folder, disk: disk, notices: observers.checks)
+      for: machine.blank.traits, options, directory: opened.folder, disk: disk, notices: observers.checks)
     let held = ExportedSnapshotRegistry(disk, loop: loop, notices: observers.checks)
     snapshots = SnapshotExporter(context, shutdown: shutdown, held: held)
     tenants = TenantWorkExchange(context, measurements: measurements, machine: machine)
@@ -197,7 +199,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   ) throws(TransportError) {
     loop.preconditionOnLoop()
     self.accept = accept
-    if options.operatorService != nil, !machine.hasShortcuts { measurements.measureCalls() }
+    if options.operatorService != nil, options.isCustomMachine { measurements.measureCalls() }
     transport.delegate = self
     transport.whileArriving = { [weak self] in
       if let self, membership.isFellow($0.peer) { timeouts.note($0) }
@@ -445,7 +447,9 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   /// - Parameter start: The beginning of the flush that has applied them.
   private func finishWrites(_ running: DriverBox, begunAt start: UInt64) {
     running.driver.takeEndings()
+    var group: GroupWaiter?
     while let ended = running.driver.completions.popFirst() {
+      if group != nil || !groups.isEmpty, finishGrouped(ended, after: &group) { continue }
       let error: WriteFailure? = if case .failure(let error) = ended.result { error } else { nil }
       admission.startOfWork = start
       if error != nil { admission.expiredWait = ended.wait }

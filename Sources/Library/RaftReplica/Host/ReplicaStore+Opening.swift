@@ -24,20 +24,19 @@ extension ReplicaStore {
     _ options: VolumeOptions, for blank: Applier<Machine>
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     var options = options
-    (options.hasMachineFiles, options.conversionLevel) = (Machine.hasOwnFiles, FeatureLevel.lowestServed)
-    let hasTables = Machine.self is any TableMachine.Type
+    (options.hasMachineFiles, options.conversionLevel) = (blank.traits.hasOwnFiles, FeatureLevel.lowestServed)
+    let hasTables = blank.traits.storage == .tables
     if hasTables { options.isLogStore = !options.keepsTablesOnDisk || !Volume.isSupported }
     if options.isLogStore, VolumeSurvey(at: options.path)?.hasDatabase == true {
       try replaceDatabase(options, for: blank)
     }
-    let keepsState = Machine.canKeepState && !options.isLogStore
+    let keepsState = blank.traits.canKeepState && !options.isLogStore
     var store = try Volume.open(options, keepsState: keepsState)
-    let isKeyValue = Machine.knownBackups != nil
     let isPacked = try store.isPacked()
-    guard !isKeyValue || !isPacked else {
+    guard blank.traits.isOfProgram || !isPacked else {
       throw .failed("\(options.path) was restored for a custom state machine: start that program with it")
     }
-    let isOfLogStore = try store.startsWithoutState() && (isKeyValue || hasTables)
+    let isOfLogStore = try store.startsWithoutState() && (!blank.traits.isOfProgram || hasTables)
     if isPacked || isOfLogStore {
       try store.unpack { snapshot, store throws(StoreError) in
         let version = snapshot.configuration.configuration.machineVersion
@@ -98,7 +97,7 @@ extension ReplicaStore {
     blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
   ) async throws -> OpenedStore<Machine> {
     // The machine's commits may reach the disk at any time, and must never be ahead of the log there.
-    guard !Machine.hasOwnFiles || isSyncedDirectory else {
+    guard !blank.traits.hasOwnFiles || isSyncedDirectory else {
       throw ReplicaOptionsError(faults: [
         "a DurableMachine needs the store .folder, or .durable with isSynced"
       ])
@@ -107,7 +106,7 @@ extension ReplicaStore {
       var rejoin = try directoryPath.flatMap { try RejoinFile(in: $0) }
       if let directoryPath { try rejoin?.moveDataAside(in: directoryPath) }
       let machineFile = try MachineSchemaFile(
-        in: self, for: replica.machineOutline, keepsState: Machine.self is any StoredStateMachine.Type)
+        in: self, for: replica.machineOutline, keepsState: blank.traits.isStored)
       if let directoryPath, let code = replica.acceptedReplay {
         try Self.acceptReplay(in: directoryPath, code: code, as: newNode, at: address)
       }

@@ -44,13 +44,20 @@ final class TypedMachineAdapter<Machine: StateMachine>: AnyMachineAdapter, @unch
   let ownBackups = Machine.knownBackups
   /// An applier in its initial state.
   let blank: Applier<Machine>
+  /// Its machine.
+  let initial: Machine
 
-  init(blank: Applier<Machine>) { self.blank = blank }
+  init(blank: Applier<Machine>) { (self.blank, initial) = (blank, blank.machine) }
 
   var hasShortcuts: Bool { shortcuts != nil }
   var hasOwnBackups: Bool { ownBackups != nil }
   var isObserved: Bool { changes.isObserved }
   private(set) lazy var tick: Bytes? = shortcuts?.tick?.encoded()
+
+  /// A module above this one declares the conformance, so only a cast can find it.
+  func makeFrameHook(_ links: PeerFrameLinks) -> (any PeerFrameHook)? {
+    (Machine.self as? any PeerFrameHookProvider.Type)?.makeFrameHook(links)
+  }
 
   func setAvailable(_ isAvailable: Bool) { shortcuts?.isAvailable = isAvailable }
 

@@ -41,21 +41,3 @@ package enum AppliedOperationResult<Outcome: Sendable>: Sendable {
     }
   }
 }
-
-/// The outcome of a command on its way through code that doesn't know the state machine.
-@usableFromInline
-package class AnyOutcome: @unchecked Sendable {
-  /// Returns the outcome. The type must be the one of the replica's own machine.
-  @inlinable
-  final func value<Outcome: Sendable>(as type: Outcome.Type) -> Outcome {
-    unsafeDowncast(self, to: BoxedOutcome<Outcome>.self).outcome
-  }
-}
-
-/// The only kind of ``AnyOutcome``. It is `@unchecked Sendable` because it never changes.
-@usableFromInline
-final class BoxedOutcome<Outcome: Sendable>: AnyOutcome, @unchecked Sendable {
-  @usableFromInline let outcome: Outcome
-
-  required init(_ outcome: consuming Outcome) { self.outcome = outcome }
-}

@@ -6,7 +6,7 @@ extension Applier {
   /// Applies a skipped command, or a decision.
   @inline(never)
   mutating func run(rescue operation: WriteBatchReader.DecodedWriteOperation, as next: Revision)
-    throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome>
+    throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome?>
   {
     var body = operation.command
     guard level >= FeatureLevel.ofSkippedCommands, let origin else {
@@ -26,10 +26,7 @@ extension Applier {
       return LargeCommandAssembler.join(&parts)
     }
     skips = table
-    // Any other machine needs no decoding, which may be what has crashed the nodes.
-    if machine.queueing != nil, var command, let decoded = try? Machine.Command(from: &command) {
-      withMachine { [time] in $0.didSkip(decoded, at: time) }
-    }
+    if let command { hosted.didSkip(command, at: time) }
     return .skipped
   }
 
@@ -41,6 +38,6 @@ extension Applier {
     guard var operation = try? batch.next(), operation.kind == .command || operation.kind == .keyedCommand
     else { return nil }
     if operation.kind.isKeyed { _ = try? IdempotentCommandPrefix(from: &operation.command) }
-    return (try? Machine.Command(from: &operation.command)).map { nameOfCommand($0) }
+    return try? hosted.decode(operation.command).name
   }
 }

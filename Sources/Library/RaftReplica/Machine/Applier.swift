@@ -3,7 +3,7 @@ import RaftStore
 
 /// Applies committed entries, in order, to the state machine and the session table.
 package struct Applier<Machine: StateMachine>: Sendable {
-  package private(set) var machine: Machine
+  var hosted: any HostedMachine
   private var sessions: SessionTable
   var chains = LargeCommandAssembler()
   package internal(set) var skips = SkippedCommands()
@@ -35,8 +35,6 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package var record: [AppliedCommand<Machine.Command, Machine.Outcome>]?
   /// The store of the state; nil if the state is only in memory.
   package private(set) var state: MachineState?
-  /// The way to change a machine that lives in its own files; nil for any other.
-  package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
   var witness: CrashingCommandRecorder?
   /// Where a job notes its current command for the case of a trap; nil if the node records none.
@@ -44,9 +42,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The check of outcomes while a job runs; nil if there is none.
   var replayCheck: ReplayDeterminismCheck?
 
-  /// It is kept so that commands needn't ask the runtime for it.
-  private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
-  private let hasShortcuts = Machine.makeKnownShortcuts() != nil
+  package let traits = Machine.traits
   /// Whether the machine has timers or outboxes.
   let hasQueues: Bool
 
@@ -58,15 +54,24 @@ package struct Applier<Machine: StateMachine>: Sendable {
       machine, sessionsMax: options.sessionsMax, outcomesMax: options.sessionOutcomesMax,
       levelRead: options.featureLevel)
     (versionRun, idempotency) = (options.machineVersion, IdempotencyTable(seed: options.hashSeed))
+    if options.isSimulated { hosted.checkShortcuts() }
   }
 
   init(
     _ machine: Machine, sessionsMax: Int, outcomesMax: Int, levelRead: UInt8 = FeatureLevel.highest
   ) {
-    self.machine = machine
+    hosted = machine.hosted
     self.levelRead = levelRead
-    hasQueues = machine.queueing != nil
+    hasQueues = hosted.hasQueues
     sessions = SessionTable(sessionsMax: sessionsMax, outcomesMax: outcomesMax)
+  }
+
+  /// A copy of the machine.
+  package var machine: Machine {
+    guard let machine = hosted.original as? Machine else {
+      preconditionFailure("a replica has one type of machine")
+    }
+    return machine
   }
 
   /// Whether no entry is partly applied. Only then can the state be stored or copied.
@@ -89,9 +94,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
         throw MalformedBytes(reason, offset: 0)
       }
       // A new level may have background work, which must start even if no client writes.
-      if configuration.level != level {
-        Machine.makeKnownShortcuts()?.resume(&machine, at: configuration.level)
-      }
+      if configuration.level != level { hosted.resume(atLevel: configuration.level) }
       (level, version) = (configuration.level, configuration.machineVersion)
       follow(configuration.sites.split)
       last = underway
@@ -103,7 +106,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     }
   }
 
-  package mutating func follow(_ split: Split?) { Machine.makeKnownShortcuts()?.follow(split, in: &machine) }
+  package mutating func follow(_ split: Split?) { hosted.follow(split) }
 
   /// Applies the next operation of the current entry.
   ///
@@ -111,12 +114,22 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// - Throws: `MalformedBytes` if this version can't read the operation. Nothing after it may then be
   ///   applied.
   package mutating func next() throws(MalformedBytes) -> (stamp: SessionStamp, effect: Effect)? {
-    try next(knowing: nil).map { ($0.stamp, $0.effect.map { $0.value(as: Machine.Outcome.self) }) }
+    try next(knowing: nil, keepsOutcome: true).map { stamp, effect in
+      (stamp, effect.map { Self.value(of: $0) })
+    }
+  }
+
+  static func value(of outcome: AnyOutcome?) -> Machine.Outcome {
+    guard let outcome else { preconditionFailure("the outcome was kept") }
+    return outcome.value(as: Machine.Outcome.self)
   }
 
   /// Does the same on a node that may already have the command of a chain.
-  mutating func next(knowing known: CachedLargeCommand?) throws(MalformedBytes) -> (
-    stamp: SessionStamp, effect: AppliedOperationResult<AnyOutcome>
+  ///
+  /// - Parameter keepsOutcome: Whether a caller waits on this node. If not, the outcome may be nil.
+  @inline(__always)
+  mutating func next(knowing known: CachedLargeCommand?, keepsOutcome: Bool) throws(MalformedBytes) -> (
+    stamp: SessionStamp, effect: AppliedOperationResult<AnyOutcome?>
   )? {
     guard let operation = try batch?.next() else {
       last = underway
@@ -127,7 +140,12 @@ package struct Applier<Machine: StateMachine>: Sendable {
     let isOld = batch?.source == nil
     let next = isOld ? Revision(underway.index.rawValue) : nextRevision(at: time)
     witness?.willRun(in: underway, as: next)
-    let effect = try run(operation, as: next, at: underway.index, known)
+    let effect =
+      if operation.kind == .command {
+        try run(operation.command, decoded: nil, of: operation.stamp, as: next, keepsOutcome: keepsOutcome)
+      } else {
+        try run(operation, as: next, known)
+      }
     running?.end()
     position.offset &+= 1
     witness?.didRun()
@@ -148,19 +166,19 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// Queries the current state.
   package func read(_ query: Machine.Query) -> Machine.Answer { machine.read(query) }
 
-  /// Performs an operation. Does nothing if it can't be read.
+  /// Performs any operation.
   ///
   /// - Parameter next: The operation's revision, if it needs one. For an entry of version 0.2, this is the
   ///   index. Counter-example to any other: one node applied the entry before the upgrade and others apply it
   ///   afterwards, so the same value has two versions.
+  @inline(never)
   private mutating func run(
-    _ operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, at index: LogIndex,
-    _ known: CachedLargeCommand?
-  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
+    _ operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, _ known: CachedLargeCommand?
+  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome?> {
     switch operation.kind {
     case .openSession:
       revision = next
-      sessions.open(revision.number, for: operation.stamp.owner, at: index)
+      sessions.open(revision.number, for: operation.stamp.owner, at: underway.index)
       return .opened(revision.number)
     case .backup:
       backups.apply(
@@ -175,41 +193,30 @@ package struct Applier<Machine: StateMachine>: Sendable {
       sessions.close(operation.stamp)
       return .closed
     case .command:
-      var reader = operation.command
-      let command = try Machine.Command(from: &reader)
-      try reader.expectEnd()
-      return try run(command, of: operation, as: next, at: index)
-    case .part: return try run(part: operation, as: next, at: index, known)
-    case .keyedCommand, .keyedPart: return try run(keyed: operation, as: next, at: index)
+      return try run(operation.command, decoded: nil, of: operation.stamp, as: next, keepsOutcome: true)
+    case .part: return try run(part: operation, as: next, known)
+    case .keyedCommand, .keyedPart: return try run(keyed: operation, as: next)
     case .skipped, .decision: return try run(rescue: operation, as: next)
     }
   }
 
-  // Rare steps aren't inlined. Otherwise, every command would ask the runtime for the types that they use.
-
-  @inline(never)
   private mutating func correctTime(_ body: ByteReader) throws(MalformedBytes) {
     store(try LogToWallClockOffset(body: body, at: level))
-    Machine.makeKnownShortcuts()?.correctTime(of: &machine, to: timeOffset)
+    hosted.correctTime(to: timeOffset)
   }
 
-  @inline(never)
   private mutating func run(
-    part operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, at index: LogIndex,
-    _ known: CachedLargeCommand?
-  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
+    part operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, _ known: CachedLargeCommand?
+  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome?> {
     var isWhole = false
     guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
       return isWhole ? .unreadable : .part
     }
-    return try run(command, of: operation, as: next, at: index)
+    return try run(operation.command, decoded: command, of: operation.stamp, as: next, keepsOutcome: true)
   }
 
-  @inline(never)
-  private mutating func run(
-    keyed operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, at index: LogIndex
-  )
-    throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome>
+  private mutating func run(keyed operation: WriteBatchReader.DecodedWriteOperation, as next: Revision)
+    throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome?>
   {
     guard level >= FeatureLevel.ofIdempotencyKeys, let node = batch?.origin else {
       throw MalformedBytes(
@@ -223,11 +230,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
       reader = ByteReader(LargeCommandAssembler.join(&parts))
     }
     let stamp: IdempotentCommandPrefix
-    let command: Machine.Command
+    var large: AnyCommand?
     do throws(MalformedBytes) {
       stamp = try IdempotentCommandPrefix(from: &reader)
-      command = try Machine.Command(from: &reader)
-      try reader.expectEnd()
+      if operation.kind == .keyedPart { large = try hosted.decode(reader) }
     } catch {
       // The leader can't check a large command, so it must not stop the replicas.
       if operation.kind == .keyedPart { return .unreadable }
@@ -240,31 +246,21 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case .full: return .tooManyKeys
     case .execute: break
     }
-    let effect = try run(command, of: operation, as: next, at: index, isKeyed: true)
-    if case .outcome(let outcome) = effect {
-      let value = outcome.value(as: Machine.Outcome.self)
-      let encoded = value.encoded()
+    let effect = try run(
+      reader, decoded: large, of: operation.stamp, as: next, keepsOutcome: true, isKeyed: true)
+    if case .outcome(let outcome?) = effect {
+      let encoded = outcome.encoded()
       // Otherwise, a retry would be refused too, although the outbox has room by then.
-      if !hasQueues || (value as? any QueueOutcome)?.fullOutbox == nil {
-        idempotency.remember(encoded, for: stamp, at: time, in: state)
-      }
-      checkReplay(of: command, outcome: value, keyedAs: encoded, in: underway)
+      if !hosted.invitesRetry(outcome) { idempotency.remember(encoded, for: stamp, at: time, in: state) }
+      if isChecked(isKeyed: true) { checkReplay(of: reader, decoded: large, outcome, keyedAs: encoded) }
     }
     return effect
-  }
-
-  @inline(never)
-  private mutating func note(
-    _ command: Machine.Command, _ outcome: Machine.Outcome, _ context: ApplyContext, _ stamp: SessionStamp
-  ) {
-    record?.append(AppliedCommand(command: command, outcome: outcome, context: context, stamp: stamp))
   }
 
   /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
   /// before it runs.
   private mutating func add(part body: ByteReader, _ known: CachedLargeCommand?, isWhole: inout Bool)
-    throws(MalformedBytes) -> Machine
-    .Command?
+    throws(MalformedBytes) -> AnyCommand?
   {
     guard level >= FeatureLevel.ofChains, let node = batch?.origin else {
       throw MalformedBytes(
@@ -274,47 +270,82 @@ package struct Applier<Machine: StateMachine>: Sendable {
     guard var parts = try chains.add(part, from: node, at: time, in: state) else { return nil }
     isWhole = true
     if let known, known.node == node, known.chain == part.chain, let own = known.command as? Machine.Command {
-      return own
+      return BoxedCommand(own)
     }
-    return try? Machine.Command(decoding: LargeCommandAssembler.join(&parts))
+    return try? hosted.decode(ByteReader(LargeCommandAssembler.join(&parts)))
   }
 
+  /// Runs a command, unless its session has run it before.
+  ///
+  /// - Parameter decoded: The command, if it needs no decoding from `encoded`.
   @inline(__always)
   private mutating func run(
-    _ command: Machine.Command, of operation: WriteBatchReader.DecodedWriteOperation, as next: Revision,
-    at index: LogIndex,
+    _ encoded: ByteReader, decoded: AnyCommand?, of stamp: SessionStamp, as next: Revision,
+    keepsOutcome: Bool,
     isKeyed: Bool = false
-  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
-    if !skips.isEmpty, skips.isRepeated(by: operation.stamp) { return .skipped }
-    switch sessions.judge(operation.stamp, at: index) {
+  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome?> {
+    if !skips.isEmpty, skips.isRepeated(by: stamp) { return .skipped }
+    switch sessions.judge(stamp, at: underway.index) {
     case .expired: return .sessionExpired
     case .answer(let outcome): return .repeated(outcome)
     case .execute: break
     }
     revision = next
     running?.begin(position, as: next.number)
-    witness?.didDecode(command)
+    let isObserved = if case .some = record { true } else { false }
     var context = ApplyContext(revision: revision.number, time: time, level: level)
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)
     context.timeOffset = timeOffset
     if hasQueues { context.origin = batch?.fingerprint(in: underway.term) ?? 0 }
-    if hasShortcuts, !isKeyed, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
-    context.continuesEntry = hasShortcuts && hasRunCommand
+    context.isOutcomePrivate = !traits.isOfProgram && !isKeyed && !isObserved && stamp.session == 0
+    context.continuesEntry = !traits.isOfProgram && hasRunCommand
     hasRunCommand = true
+    let isChecked = !isKeyed && isChecked(isKeyed: false)
     let outcome =
-      if let transactions { try transactions.apply(command, at: context) } else {
-        machine.apply(command, at: context)
+      if decoded != nil || witness != nil || isObserved {
+        try runDecoded(decoded, or: encoded, of: stamp, at: context)
+      } else {
+        try hosted.apply(encoded, at: context, keepsOutcome: keepsOutcome || isChecked || stamp.session != 0)
       }
-    if case .some = record { note(command, outcome, context, operation.stamp) }
-    if case .some = replayCheck, !isKeyed {
-      checkReplay(of: command, outcome: outcome, keyedAs: nil, in: underway)
+    if isChecked { checkReplay(of: encoded, decoded: decoded, outcome, keyedAs: nil) }
+    if stamp.session != 0, let outcome {
+      sessions.remember(outcome.encoded(), for: stamp)
+      sessions.limitOutcomes(at: level, isOfProgram: traits.isOfProgram)
     }
-    if operation.stamp.session != 0 {
-      sessions.remember(outcome.encoded(), for: operation.stamp)
-      sessions.limitOutcomes(at: level, isOfProgram: !hasShortcuts)
-    }
-    return .outcome(outcomeBox.init(outcome))
+    return .outcome(outcome)
+  }
+
+  // The steps that need the machine's types aren't inlined. Otherwise, every command would ask the runtime for them.
+
+  /// Applies a command that is decoded already, or that the witness or an observer needs to see.
+  @inline(never)
+  private mutating func runDecoded(
+    _ decoded: AnyCommand?, or encoded: ByteReader, of stamp: SessionStamp, at context: ApplyContext
+  ) throws(MalformedBytes) -> AnyOutcome? {
+    let command = if let decoded { decoded } else { try hosted.decode(encoded) }
+    witness?.didDecode(command.name)
+    let outcome = try hosted.apply(decoded: command, at: context)
+    record?.append(
+      AppliedCommand(
+        command: command.value(as: Machine.Command.self), outcome: Self.value(of: outcome), context: context,
+        stamp: stamp))
+    return outcome
+  }
+
+  /// Returns whether the ``replayCheck`` needs the outcome of the current command.
+  @inline(__always)
+  private func isChecked(isKeyed: Bool) -> Bool {
+    replayCheck?.needsOutcome(in: underway, revision: revision.number, at: time, isKeyed: isKeyed) ?? false
+  }
+
+  @inline(never)
+  private mutating func checkReplay(
+    of encoded: ByteReader, decoded: AnyCommand?, _ outcome: AnyOutcome?, keyedAs keyed: Bytes?
+  ) {
+    replayCheck?.note(
+      Self.value(of: outcome), keyedAs: keyed, of: (decoded ?? (try? hosted.decode(encoded)))?.name ?? "",
+      in: underway, revision: revision.number)
   }
 }
 
@@ -339,7 +370,7 @@ extension Applier {
     if let backups = backups.current { writer.write(backups) }
     if !idempotency.isEmpty { idempotency.encode(into: &writer) }
     (writer.level, writer.countsChunks) = (level, level < FeatureLevel.ofUncountedChunks)
-    machine.snapshot(into: &writer)
+    hosted.snapshot(into: &writer)
   }
 
   /// Restores a snapshot. Call this on an applier in its initial state.
@@ -375,9 +406,9 @@ extension Applier {
     if head.hasSkips { try skips.restore(from: reader.read(), in: state) }
     if head.hasBackups { backups.set(try reader.read(), in: state) }
     if head.hasIdempotencyKeys { try idempotency.restore(from: &reader, in: state) }
-    try machine.restore(from: &reader)
-    machine.resume(after: revision.number)
-    Machine.makeKnownShortcuts()?.resume(&machine, at: level)
+    try hosted.restore(from: &reader)
+    hosted.resume(after: revision.number)
+    hosted.resume(atLevel: level)
     try reader.expectEnd()
   }
 }
@@ -402,9 +433,9 @@ extension Applier {
   ///
   /// - Throws: `StoreError` if that data can't be read.
   package mutating func keep(in state: MachineState) throws(StoreError) {
-    guard Machine.canKeepState else { return }
+    guard traits.canKeepState else { return }
     // A machine with its own files has the records in them.
-    if Machine.hasOwnFiles { machine.attach(to: state) }
+    if traits.hasOwnFiles { hosted.attach(to: state) }
     if let record = state.own(AppliedPositionRecord.key) {
       if let level = record.first, level > levelRead {
         throw .tooNew(AppliedPositionRecord.isTooOld(for: level, levelRead))
@@ -428,13 +459,12 @@ extension Applier {
     } else if state.failure == nil, !state.isEmpty {
       throw .corrupt("the record of the last applied entry is missing")
     }
-    if !Machine.hasOwnFiles { machine.attach(to: state) }
+    if !traits.hasOwnFiles { hosted.attach(to: state) }
     if let failure = state.failure { throw failure }
-    machine.resume(after: revision.number)
-    Machine.makeKnownShortcuts()?.resume(&machine, at: level)
+    hosted.resume(after: revision.number)
+    hosted.resume(atLevel: level)
     sessions.isTracked = true
     self.state = state
-    transactions = machine.transactions
   }
 
   private mutating func readSessions(from state: MachineState) throws(MalformedBytes) {
@@ -465,7 +495,7 @@ extension Applier {
       }
       state.setOwn(record, for: key)
     }
-    transactions?.commit()
+    hosted.commit()
   }
 
   /// Returns a copy for use on another thread, unaffected by later changes. Returns nil if the state can't be
@@ -473,12 +503,12 @@ extension Applier {
   func frozen() -> (applier: Applier, view: MachineStateView?)? {
     precondition(isBetweenEntries, "a copy holds whole entries")
     var copy = self
-    if let own = (machine as? any DeepCopyableStateMachine)?.unshared() as? Machine { copy.machine = own }
-    guard let state, let stored = machine as? any StoredStateMachine else { return (copy, nil) }
-    guard let view = state.view(), let machine = stored.frozen(in: view) as? Machine else { return nil }
-    copy.machine = machine
-    copy.state = nil
-    copy.transactions = nil
+    guard let state, traits.isStored else {
+      copy.hosted = hosted.freeze(in: nil)
+      return (copy, nil)
+    }
+    guard let view = state.view() else { return nil }
+    (copy.hosted, copy.state) = (hosted.freeze(in: view), nil)
     return (copy, view)
   }
 
@@ -491,13 +521,9 @@ extension Applier {
     var copy = self
     copy.revision = Revision(max(revision.number, last.index.rawValue))
     copy.idempotency.omitsOutcomes = true
-    if level >= FeatureLevel.ofUncomparedOutcomes, !hasShortcuts { copy.sessions.omitOutcomes() }
+    if level >= FeatureLevel.ofUncomparedOutcomes, traits.isOfProgram { copy.sessions.omitOutcomes() }
     return copy
   }
-
-  /// Lends the machine to `body`. Reading ``machine`` would copy it.
-  @inline(__always)
-  mutating func withMachine<Result>(_ body: (inout Machine) -> Result) -> Result { body(&machine) }
 
   /// The reason why the state can no longer be trusted; nil if it can.
   package var failure: StoreError? { state?.failure }

@@ -19,7 +19,7 @@ package struct ApplyBatch: Sendable {
   var begunCount = 0
   var endedCount = 0
   /// The effects of the operations of this node's batches, in order, each with its entry's place and the revision after it.
-  var effects: [(place: Int, revision: UInt64, effect: AppliedOperationResult<AnyOutcome>)] = []
+  var effects: [(place: Int, revision: UInt64, effect: AppliedOperationResult<AnyOutcome?>)] = []
   /// The reason why the entry after the complete ones can't be read.
   var fault: MalformedBytes?
 
@@ -83,20 +83,8 @@ extension Applier {
     work.chains = chains.isEmpty ? PartialLargeCommandSizes() : chains.sizes(for: work.node, at: time)
   }
 
-  /// Passes the outcome of the command that has just run to the ``replayCheck``, if that needs it.
-  @inline(never)
-  mutating func checkReplay(
-    of command: Machine.Command, outcome: Machine.Outcome, keyedAs keyed: Bytes?, in entry: EntryID
-  ) {
-    guard let replayCheck,
-      replayCheck.needsOutcome(in: entry, revision: revision.number, at: time, isKeyed: keyed != nil)
-    else { return }
-    replayCheck.note(
-      outcome, keyedAs: keyed, of: nameOfCommand(command), in: entry, revision: revision.number)
-  }
-
   /// The size of the machine's data.
-  package var dataBytes: Int { mutating get { withMachine { $0.dataBytes } } }
+  package var dataBytes: Int { mutating get { hosted.dataBytes } }
 
   /// Returns whether the current entry is complete.
   private mutating func applyOperations(of work: inout ApplyBatch, until isOverdue: () -> Bool)
@@ -104,12 +92,12 @@ extension Applier {
   {
     guard !isBetweenEntries else { return true }
     let isOwn = origin == work.node
-    while let (_, effect) = try next(knowing: work.known) {
+    while let (_, effect) = try next(knowing: work.known, keepsOutcome: isOwn) {
       if isOwn { work.effects.append((work.begunCount - 1, revision.number, effect)) }
       // The entry stays incomplete, so nothing stores or commits it.
       if let check = work.replayCheck, check.difference != nil { return false }
       // A transaction holds whole entries, and ends with its job, so that no query or reply meets an open one.
-      if isOverdue(), case .none = transactions { return false }
+      if isOverdue(), !traits.hasOwnFiles { return false }
     }
     return true
   }

@@ -4,7 +4,7 @@ import RaftStore
 /// The ``StateMachine`` that runs a ``DurableStateMachine``. Start a replica of it with ``ReplicaStore/folder(_:)``.
 ///
 /// Only a replica may call its methods, because it has no files until a replica opens them.
-public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, DirectoryBackedMachine {
+public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, HostedStateMachine {
   package let open: @Sendable (String) throws -> Machine
   private var files: OpenDurableMachine<Machine>?
   private var writeFrozen: (@Sendable (inout SnapshotWriter) -> Void)?
@@ -15,7 +15,7 @@ public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, 
   ///   snapshot that it installs, the replica opens a second machine in a new directory, and then removes the old one.
   public init(open: @escaping @Sendable (_ folder: String) throws -> Machine) { self.open = open }
 
-  package var opened: AnyObject? { files }
+  package static var declaredTraits: MachineTraits { MachineTraits(.ownFiles) }
 
   public static var version: Int { Machine.version }
 
@@ -32,6 +32,15 @@ public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, 
   public func apply(_ command: Machine.Command, at context: ApplyContext) -> Machine.Outcome {
     preconditionFailure("only a replica applies commands to a DurableMachine, in transactions")
   }
+
+  package func run(_ command: Machine.Command, at context: ApplyContext) throws(MalformedBytes)
+    -> Machine.Outcome
+  {
+    guard let files else { throw MalformedBytes("\(Machine.self) is not open", offset: 0) }
+    return try files.apply(command, at: context)
+  }
+
+  package func commit() { files?.commit() }
 
   public func read(_ query: Machine.Query) -> Machine.Answer {
     guard let files else { preconditionFailure("only a replica reads a DurableMachine, once it is open") }

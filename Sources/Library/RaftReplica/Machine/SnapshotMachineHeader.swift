@@ -12,7 +12,7 @@ package struct SnapshotMachineHeader: ByteCodable, Sendable {
   package let version: UInt32
 
   init<Machine>(of applier: Applier<Machine>) {
-    (keepsState, version) = (Machine.self is any StoredStateMachine.Type, applier.version)
+    (keepsState, version) = (applier.traits.isStored, applier.version)
   }
 
   package func encode(into writer: inout ByteWriter) {

@@ -12,6 +12,7 @@ extension ReplicaError: PassingError {}
 extension ChangesMissed: PassingError {}
 extension UnsupportedCommandError: PassingError {}
 extension MembershipError: PassingError {}
+extension OutboxFullError: PassingError {}
 
 extension ReplicaClientError: PassingError {
   package var isPassing: Bool { reason != .invalid }

@@ -156,6 +156,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The names in the node's state machine; nil unless it is `Codable`. The shell sets them.
   var machineOutline: MachineSchema?
   var isCodableMachine = false
+  /// Whether the replica runs in a simulation, which compares the shortcuts of its machine with the slow way.
+  package var isSimulated = false
   /// The names in its commands, in the same way.
   var commandSchema: Bytes?
   /// The ``MachineBuildFingerprint``; nil unless the replica repairs itself. The shell sets it.
@@ -317,15 +319,4 @@ public struct ReplicaOptions: Hashable, Sendable {
     }
     return faults
   }
-}
-
-/// An error that lists invalid options.
-public struct ReplicaOptionsError: Error, Hashable, Sendable, CustomStringConvertible {
-  /// One sentence for each invalid option.
-  public let faults: [String]
-
-  package init(faults: [String]) { self.faults = faults }
-
-  /// All errors, separated by semicolons.
-  public var description: String { faults.joined(separator: "; ") }
 }

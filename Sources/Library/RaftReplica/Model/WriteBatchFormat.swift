@@ -12,6 +12,8 @@ enum WriteBatchFormat {
   static let stampFlag: UInt8 = 0x80
   /// The maximum number of bytes before the command in an operation.
   static let operationBytes = 37
+  /// That number without a stamp.
+  static let unstampedBytes = 5
   static let sourceOffset = 1
   static let timeOffset = 25
 }

@@ -10,7 +10,7 @@ import RaftCore
 public actor ClientSession<Machine: StateMachine> {
   /// The session's ID, assigned by the cluster.
   public nonisolated let id: UInt64
-  private let replica: Replica<Machine>
+  let replica: Replica<Machine>
   private var lastSequence: UInt64 = 0
   /// Sequence numbers of the commands whose outcome hasn't arrived yet, in ascending order.
   private var unacknowledged: [UInt64] = []

@@ -4,9 +4,10 @@ import RaftTransport
 ///
 /// It is `@unchecked Sendable` because `withdraw` is used only on the loop, and `result` is set only by the thread that then
 /// resumes the task.
-package final class LoopCall<Value: Sendable, Failure: Error>: WaitingCall, @unchecked Sendable {
+package final class LoopCall<Value: Sendable, Failure: Error>: @unchecked Sendable {
   package typealias Done = @Sendable (Result<Value, Failure>) -> Void
 
+  private let task = WaitingTask()
   private var withdraw: (() -> Void)?
   private var result: Result<Value, Failure>
 
@@ -24,19 +25,19 @@ package final class LoopCall<Value: Sendable, Failure: Error>: WaitingCall, @unc
     _ begin: @escaping @Sendable (@escaping Done) -> (() -> Void)?
   ) async throws(Failure) -> Value {
     let call = LoopCall(withoutEffect)
-    let ending = await withTaskCancellationHandler {
+    await withTaskCancellationHandler {
       await withUnsafeContinuation { waiter in
-        guard call.suspend(waiter) else { return }
+        guard call.task.suspend(waiter) else { return }
         loop.async {
-          if call.mayBegin() {
-            call.withdraw = begin { result in call.end(.answered) { call.result = result } }
+          if call.task.mayBegin() {
+            call.withdraw = begin { result in call.task.end(.answered) { call.result = result } }
           }
         }
       }
     } onCancel: {
-      call.cancel(on: loop, mayHaveEffect: maybeWithEffect != nil) { call.withdraw?() }
+      call.task.cancel(on: loop, mayHaveEffect: maybeWithEffect != nil) { call.withdraw?() }
     }
-    if ending == .maybeWithEffect, let maybeWithEffect { throw maybeWithEffect }
+    if call.task.ending == .maybeWithEffect, let maybeWithEffect { throw maybeWithEffect }
     return try call.result.get()
   }
 }

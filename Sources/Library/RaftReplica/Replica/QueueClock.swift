@@ -23,8 +23,8 @@ final class QueueClock: @unchecked Sendable {
   private var nextProposal: UInt64 = 0
 
   /// Returns nil for a machine without timers and outboxes.
-  init?(for machine: some StateMachine) {
-    guard let machine = machine.queueing else { return nil }
+  init?(for machine: any HostedMachine) {
+    guard machine.hasQueues else { return nil }
     command = machine.timerCommand
   }
 
@@ -50,10 +50,10 @@ final class QueueClock: @unchecked Sendable {
     let timersMax =
       proposals > 0 || now < nextProposal ? 0 : max(min(Self.timersMax, host.options.requestsMax / 4), 1)
     replica.inspectMachineSoon { machine in
-      machine.queueing?.agenda(at: time, timersMax: timersMax)
+      machine.hosted.agenda(at: time, timersMax: timersMax)
     } then: { [self] agenda in
       isLooking = false
-      guard let agenda = agenda ?? nil else { return task?.run(by: now + Self.times.retry) ?? () }
+      guard let agenda else { return task?.run(by: now + Self.times.retry) ?? () }
       if agenda.hasEvents { waitingEvents.send(()) }
       if let next = agenda.nextTimer { task?.run(by: now + (next - time)) }
       for _ in 0..<agenda.dueTimers { propose(on: host) }

@@ -15,7 +15,7 @@ extension Replica {
   public func propose(
     contentsOf commands: [Machine.Command], idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async -> [Result<Machine.Outcome, any Error>] {
-    await propose(commands, key: idempotencyKey, timeout: timeout, wrap: { $0 }, unwrap: { $0 })
+    await propose(commands, key: idempotencyKey, timeout: timeout, coder: nil, wrap: { $0 }, unwrap: { $0 })
   }
 
   /// Runs many commands of a ``CodableStateMachine`` in their order, and returns the outcome or the error of each. See
@@ -25,7 +25,8 @@ extension Replica {
     contentsOf commands: [State.Command], idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async -> [Result<State.Outcome, any Error>] where Machine == CodableMachine<State> {
     await propose(
-      commands, key: idempotencyKey, timeout: timeout, wrap: { .init($0) }, unwrap: { try value(of: $0) })
+      commands, key: idempotencyKey, timeout: timeout, coder: nil, wrap: { .init($0) },
+      unwrap: { try value(of: $0) })
   }
 
   /// Runs many commands in their order, and returns the reply or the error of each. It takes less CPU time than a task for each
@@ -43,23 +44,37 @@ extension Replica {
   public func propose<Command: TypedCommand>(
     contentsOf commands: [Command], idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async -> [Result<Command.Reply, any Error>] where Machine == CodableMachine<Command.State> {
-    do { try Command.checkListing() } catch { return commands.map { _ in .failure(error) } }
+    let coder: CommandCoder
+    do { coder = try self.coder(of: Command.self, in: Command.State.self) } catch {
+      return commands.map { _ in .failure(error) }
+    }
     return await propose(
-      commands, key: idempotencyKey, timeout: timeout, wrap: { .init(AnyTypedCommand($0)) },
+      commands, key: idempotencyKey, timeout: timeout, coder: coder, wrap: { .init(AnyTypedCommand($0)) },
       unwrap: { try $0.value.reply(to: Command.self) })
   }
 
-  @inlinable
+  /// - Parameter coder: The coder of `Command`; nil to encode the wrapped commands.
+  @inlinable @inline(__always)
   func propose<Command, Reply>(
-    _ commands: [Command], key: String?, timeout: Duration?, wrap: (Command) -> Machine.Command,
+    _ commands: [Command], key: String?, timeout: Duration?, coder: CommandCoder?,
+    wrap: (Command) -> Machine.Command,
     unwrap: (Machine.Outcome) throws -> Reply
   ) async -> [Result<Reply, any Error>] {
     var results: [Result<Reply, any Error>] = []
     results.reserveCapacity(commands.count)
     while results.count < commands.count {
       let rest = results.count..<commands.count
-      for answer in await writeGroup(from: rest, key: key, timeout: timeout, command: { wrap(commands[$0]) })
-      {
+      let answers = await writeGroup(from: rest, isKeyed: key != nil, timeout: timeout) { position, call in
+        let command = wrap(commands[position])
+        if let reason = obstacle(to: command) { return call.add(refusal: .replica(.notExecuted(reason))) }
+        add(
+          at: position, key: key, level: Machine.level(of: command), version: Machine.version(of: command),
+          to: call
+        ) {
+          coder?.encode(commands[position], into: &$0) ?? encode(command, into: &$0)
+        }
+      }
+      for answer in answers {
         if case .failure(.replica(.notExecuted(.notSupportedYet))) = answer,
           let rejection = rejection(of: wrap(commands[results.count]))
         {
@@ -80,16 +95,19 @@ extension Replica {
   /// served them, the rest isn't proposed, and has an answer too.
   @usableFromInline
   func writeGroup(
-    from positions: Range<Int>, key: String?, timeout: Duration?, command: (Int) -> Machine.Command
+    from positions: Range<Int>, isKeyed: Bool, timeout: Duration?,
+    add: (_ position: Int, BulkWriteCall) -> Void
   )
     async -> [Result<WriteResult<AnyOutcome>, WriteFailure>]
   {
-    let call = BulkWriteCall(key == nil ? .command : .keyedCommand, within: timeout?.wholeMilliseconds)
     // A group leaves room for other requests. Otherwise, a single one would make its end fail as busy.
     let countMax = max(min(4_096, host.options.requestsMax / 4), 1)
     let bytesMax = min(1 << 20, host.options.requestBytesMax / 4)
+    let call = BulkWriteCall(
+      isKeyed ? .keyedCommand : .command, capacity: min(positions.count, countMax),
+      within: timeout?.wholeMilliseconds)
     for position in positions.prefix(countMax) {
-      add(command(position), at: position, key: key, to: call)
+      add(position, call)
       if call.bytes >= bytesMax { break }
     }
     // A single write waits for a rising version after it was rejected. Here, later commands would then overtake it.
@@ -110,13 +128,30 @@ extension Replica {
     return answers
   }
 
-  private func add(_ command: Machine.Command, at position: Int, key: String?, to call: BulkWriteCall) {
-    if let reason = obstacle(to: command) { return call.add(refusal: .notExecuted(reason)) }
-    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
-    guard let key else { return call.add(level: level, version: version) { command.encode(into: &$0) } }
+  /// Encodes a command. Returns false unless it can be decoded again.
+  @usableFromInline
+  func encode(_ command: Machine.Command, into writer: inout ByteWriter) -> Bool {
+    let start = writer.count
+    command.encode(into: &writer)
+    return canDecode(ByteReader(writer.bytes, in: start..<writer.count))
+  }
+
+  /// Adds the command that `encode` writes to a call, with a key of its own if the call has one.
+  @usableFromInline
+  func add(
+    at position: Int, key: String?, level: UInt8, version: Int, to call: BulkWriteCall,
+    _ encode: (inout ByteWriter) -> Bool
+  ) {
+    guard let key else { return call.add(level: level, version: version, encode) }
+    var writer = ByteWriter(capacity: 64)
+    guard encode(&writer) else { return call.add(refusal: .notExecuted(.unreadable)) }
     do {
-      let operation = try stamp(command.encoded(), with: key.isEmpty ? key : "\(key)\0\(position)")
-      call.add(level: level, version: version) { $0.writeRaw(operation) }
+      let operation = try stamp(
+        writer.bytes, with: key.isEmpty ? key : "\(key)\0\(position)", isReadable: true)
+      call.add(level: level, version: version) {
+        $0.writeRaw(operation)
+        return true
+      }
     } catch {
       call.add(refusal: error)
     }

@@ -31,7 +31,7 @@ extension Replica {
   @usableFromInline
   func value<State>(of outcome: Machine.Outcome) throws(OutboxFullError) -> State.Outcome
   where Machine == CodableMachine<State> {
-    if queueClock != nil, let error = outcome.fullOutbox { throw error }
+    if queueClock != nil, let error = access.initial.fullOutbox(in: outcome) { throw error }
     return outcome.value
   }
 
@@ -67,7 +67,7 @@ extension Replica {
     buffering limit: Int = 4_096
   ) -> AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
   where Machine == CodableMachine<State> {
-    access.changes.stream(buffering: limit) { [blank = access.blank.machine] in $0.unwrapped(by: blank) }
+    access.changes.stream(buffering: limit) { [blank = access.initial] in $0.unwrapped(by: blank) }
   }
 
   /// Returns what `query` finds in the state, and exactly the commands that come after that state.
@@ -78,21 +78,9 @@ extension Replica {
   ) where Machine == CodableMachine<State> {
     let erased: Machine.Query = { ErasedQueryResult(answer: query($0)) }
     let (found, changes) = try await follow(erased, timeout: timeout, buffering: limit) {
-      [blank = access.blank.machine] in $0.unwrapped(by: blank)
+      [blank = access.initial] in $0.unwrapped(by: blank)
     }
     return (try ErasedQueryResult.answer(in: found), changes)
-  }
-}
-
-extension CodableMachine {
-  /// Throws if no replica can run the machine.
-  package static func checkTypes() throws {
-    guard CodableOutcomeWrapper<State.Outcome>.isPossible else {
-      throw ReplicaOptionsError(
-        faults: [
-          "\(State.self).apply returns \(State.Outcome.self), which must be Codable, Void, or a Result of those"
-        ])
-    }
   }
 }
 
@@ -103,8 +91,7 @@ extension ClientSession {
     _ command: State.Command, attempts: Int = 5, timeout: Duration? = nil
   ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
     let outcome = try await propose(Machine.Command(command), attempts: attempts, timeout: timeout)
-    guard outcome.fullOutbox == nil else { throw .notExecuted(.busy) }
-    return outcome.value
+    do { return try replica.value(of: outcome) } catch { throw .notExecuted(.busy) }
   }
 }
 

@@ -29,6 +29,6 @@ extension Replica {
   /// Whether the options leave it on to compare this kind of state machine.
   package var isStateComparable: Bool {
     if host.options.checks != nil { return true }
-    return !Machine.hasOwnFiles && !(Machine.self is any AnyCodableMachine.Type)
+    return !access.blank.traits.hasOwnFiles && !access.blank.traits.isCodable
   }
 }

@@ -18,7 +18,7 @@ extension Replica {
   ) -> LeaderWorker where Machine == CodableMachine<State> {
     precondition(batchSize > 0, "deliver needs a batchSize of at least 1")
     let offset = MemoryLayout<State>.offset(of: outbox)
-    guard let name = access.blank.machine.queues.outboxes.first(where: { $0.table.offset == offset })?.name,
+    guard let name = access.initial.nameOfOutbox(at: offset),
       let clock = queueClock
     else { preconditionFailure("deliver needs the key path of a stored property of \(State.self)") }
     let delivery = OutboxDelivery(replica: self, name: name, clock: clock, send: send) { state, last in
@@ -31,8 +31,8 @@ extension Replica {
   package func observeQueues(_ handler: @escaping @Sendable (QueueActivity) -> Void) {
     guard let queueClock else { return }
     queueClock.deliveries.observe(handler)
-    observeChanges { [blank = access.blank.machine] change in
-      if let activity = (blank as? any AnyCodableMachine)?.activity(in: change) { handler(activity) }
+    observeChanges { [typed = access.initial.typed] change in
+      if let activity = typed?.activity(in: change) { handler(activity) }
     }
   }
 }

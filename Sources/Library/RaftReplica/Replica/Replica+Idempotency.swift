@@ -17,24 +17,32 @@ extension Replica {
   {
     try Machine.validate(command)
     guard rejection(of: command) == nil else { throw ReplicaError.notExecuted(.notSupportedYet) }
-    return try await propose(checked: command, key: idempotencyKey, timeout: timeout)
+    return try await propose(
+      checked: command, as: command.encoded(), isReadable: false, key: idempotencyKey, timeout: timeout)
   }
 
   /// Runs a command that all members can read.
+  ///
+  /// - Parameter isReadable: Whether its bytes need no trial decoding.
   @inlinable @inline(__always)
-  func propose(checked command: Machine.Command, key: String?, timeout: Duration?) async throws
+  func propose(
+    checked command: Machine.Command, as bytes: Bytes, isReadable: Bool, key: String?, timeout: Duration?
+  ) async throws
     -> Machine.Outcome
   {
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
-    var (kind, operation) = (OperationKind.command, command.encoded())
+    var (kind, operation) = (OperationKind.command, bytes)
     if let key {
-      do { (kind, operation) = (.keyedCommand, try stamp(operation, with: key)) } catch {
+      do {
+        (kind, operation) = (.keyedCommand, try stamp(operation, with: key, isReadable: isReadable))
+      } catch {
         throw error.publicError
       }
     }
     let span = beginSpan(of: command)
     let answer = await write(
-      kind, .none, operation, level: level, version: version, within: timeout?.wholeMilliseconds)
+      kind, .none, operation, isReadable: isReadable, level: level, version: version,
+      within: timeout?.wholeMilliseconds)
     span?.end(after: answer)
     return try Self.keyedOutcome(in: answer)
   }
@@ -60,12 +68,14 @@ extension Replica {
     return try value(of: outcome)
   }
 
+  func canDecode(_ command: ByteReader) -> Bool { access.blank.hosted.canDecode(command) }
+
   /// Returns the body of the operation for an encoded command.
   @usableFromInline
-  func stamp(_ command: Bytes, with key: String) throws(WriteFailure) -> Bytes {
+  func stamp(_ command: Bytes, with key: String, isReadable: Bool) throws(WriteFailure) -> Bytes {
     guard !key.isEmpty else { throw .idempotencyKey(.empty) }
     // A committed command that can't be decoded would stop every replica.
-    guard access.blank.commandCheck(ByteReader(command)) else { throw .notExecuted(.unreadable) }
+    guard isReadable || canDecode(ByteReader(command)) else { throw .notExecuted(.unreadable) }
     let retention = host.options.idempotencyKeyRetention
     let stamp = IdempotentCommandPrefix(
       key: key, command: command,

@@ -3,14 +3,20 @@ import RaftTransport
 
 extension Replica {
   /// Returns the reason why a command must not be proposed while the members run different code; nil if there is none.
-  @usableFromInline @inline(__always)
+  @inlinable @inline(__always)
   func rejection(of command: Machine.Command) -> UnsupportedCommandError? {
-    guard let schemas = host.schemas, schemas.hasDifferences else { return nil }
-    return schemas.rejection(of: command, version: Machine.version(of: command))
+    hasMixedCode ? findRejection(of: command) : nil
+  }
+
+  @usableFromInline var hasMixedCode: Bool { host.schemas?.hasDifferences ?? false }
+
+  @usableFromInline
+  func findRejection(of command: Machine.Command) -> UnsupportedCommandError? {
+    host.schemas?.rejection(of: command, version: Machine.version(of: command))
   }
 
   /// Returns the reason why a command must not be proposed, for a caller that can only get a ``ReplicaError``.
-  @inline(__always)
+  @inlinable @inline(__always)
   func obstacle(to command: Machine.Command) -> ReplicaError.Reason? {
     do { try Machine.validate(command) } catch { return .unreadable }
     return rejection(of: command) == nil ? nil : .notSupportedYet

@@ -1,3 +1,5 @@
+import RaftCore
+
 extension Replica {
   /// Runs a command on all replicas, and returns its reply. See <doc:CommandsAndRetries>.
   ///
@@ -15,11 +17,14 @@ extension Replica {
   public func propose<Command: TypedCommand>(
     _ command: Command, idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async throws -> Command.Reply where Machine == CodableMachine<Command.State> {
-    try Command.checkListing()
+    let coder = try coder(of: Command.self, in: Command.State.self)
     let wrapped = Machine.Command(AnyTypedCommand(command))
     try Machine.validate(wrapped)
     if let rejection = rejection(of: wrapped) { throw rejection }
-    let outcome = try await propose(checked: wrapped, key: idempotencyKey, timeout: timeout)
+    var writer = ByteWriter(capacity: 64)
+    guard coder.encode(command, into: &writer) else { throw ReplicaError.notExecuted(.unreadable) }
+    let outcome = try await propose(
+      checked: wrapped, as: writer.bytes, isReadable: true, key: idempotencyKey, timeout: timeout)
     return try outcome.value.reply(to: Command.self)
   }
 }

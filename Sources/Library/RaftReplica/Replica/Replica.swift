@@ -3,14 +3,6 @@ import RaftStore
 import RaftTransport
 import Synchronization
 
-/// The consistency of a read.
-public enum ReadConsistency: Hashable, Sendable {
-  /// The read sees every write that any node acknowledged before the read began.
-  case linearizable
-  /// The read sees what this node has applied, which may be out of date. It doesn't involve any other node.
-  case stale
-}
-
 /// One replica of a state machine: a member of a cluster that agrees on every command.
 ///
 /// It listens at a single address for peers and, optionally, clients. Any replica accepts any request.
@@ -33,7 +25,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// The event loop on which this replica runs.
   public let loop: EventLoop
   let host: ReplicaHost
-  let inbox: WriteInbox
+  let inbox: CallInbox
+  /// The coders of the commands; nil unless the machine is a ``TypedStateMachine``.
+  private let runners: CommandRunners?
   let access: TypedMachineAdapter<Machine>
   /// It is nil without timers and outboxes.
   let queueClock: QueueClock?
@@ -88,7 +82,6 @@ public final class Replica<Machine: StateMachine>: Sendable {
         "the state machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
       ])
     }
-    let described = machine as? any AnyCodableMachine
     var options = try options.validated().completed(for: machine).placingChecks(in: store)
     options.machineVersion = version
     if case .durable(let volume) = store { options.isLogStore = volume.isLogStore }
@@ -114,7 +107,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: memberFile, options: options,
       random: random, loop: loop)
-    described?.emptiedFields.warn { [notices = replica.host.observers.checks] in notices.send($0) }
+    blank.hosted.warn { [notices = replica.host.observers.checks] in
+      notices.send(CheckNotice(kind: .warning, description: $0))
+    }
     loop.async { replica.host.transport.freePort = port }
     if let transport {
       try await CustomTransportLinks.start(transport, for: replica.host.transport, at: listening)
@@ -131,7 +126,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
       )
     }
     // That way in would bypass the permissions of users.
-    guard options.operatorService == nil || Machine.knownBackups == nil else {
+    guard options.operatorService == nil || Machine.traits.isOfProgram else {
       throw ReplicaOptionsError(faults: [
         "servesOperators is for a custom state machine; the key-value store serves operators through ClientPort"
       ])
@@ -155,8 +150,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
       continuation.yield(event)
       if event == .stopped { continuation.finish() }
     }
-    inbox = WriteInbox(host)
-    queueClock = QueueClock(for: blank.machine)
+    inbox = CallInbox(on: loop, for: host)
+    runners = access.initial.typed?.runners
+    queueClock = QueueClock(for: blank.hosted)
     queueClock?.start(on: self)
   }
 
@@ -308,13 +304,25 @@ public final class Replica<Machine: StateMachine>: Sendable {
     return try Self.outcome(in: answer).get()
   }
 
+  /// Returns the coder of a type of command.
+  ///
+  /// - Throws: ``ReplicaOptionsError`` if the machine doesn't list the type.
+  @usableFromInline
+  func coder(of command: Any.Type, in state: Any.Type) throws(ReplicaOptionsError) -> CommandCoder {
+    guard let coder = try runners?.coder(of: command, in: state) else { throw .unlisted(command, in: state) }
+    return coder
+  }
+
   /// Proposes an encoded operation, and waits for its end.
+  ///
+  /// - Parameter isReadable: Whether its command needs no trial decoding.
   @usableFromInline
   func write(
-    _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes,
+    _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes, isReadable: Bool = false,
     level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?, isRetry: Bool = false
   ) async -> Result<WriteResult<AnyOutcome>, WriteFailure> {
-    let call = SingleWriteCall(kind, stamp, operation, level: level, version: version, within: milliseconds)
+    let call = SingleWriteCall(
+      kind, stamp, operation, isReadable: isReadable, level: level, version: version, within: milliseconds)
     let ending = await inbox.run(call)
     guard ending == .answered else { return .failure(ending.failure) }
     guard case .failure(let failure) = call.answer, !isRetry else { return call.answer }
@@ -324,7 +332,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
     } catch {
       return .failure(.replica(error))
     }
-    return await write(kind, stamp, operation, level: level, version: version, within: rest, isRetry: true)
+    return await write(
+      kind, stamp, operation, isReadable: isReadable, level: level, version: version, within: rest,
+      isRetry: true)
   }
 
   // MARK: - For code on the replica's loop

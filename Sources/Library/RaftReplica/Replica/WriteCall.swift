@@ -1,19 +1,46 @@
 import RaftCore
 
-/// The writes of one call of a task, on their way through a ``WriteInbox``.
+/// The writes of one call of a task, on their way through a replica's ``CallInbox``.
 ///
 /// It is `@unchecked Sendable` because the task leaves it to the loop until the call has been answered.
-class WriteCall: WaitingCall, @unchecked Sendable {
-  typealias Answer = Result<WriteResult<AnyOutcome>, WriteFailure>
+@usableFromInline
+class WriteCall: InboxCall, @unchecked Sendable {
+  @usableFromInline typealias Answer = Result<WriteResult<AnyOutcome>, WriteFailure>
 
-  /// Passes the writes to the host. Calls ``WriteInbox/answer(_:last:)`` once all have ended.
-  func begin(in inbox: WriteInbox) {}
+  final let task = WaitingTask()
+
+  /// Passes the writes to the host, and answers the call once all have ended.
+  func begin(at host: ReplicaHost, from inbox: CallInbox) {}
 
   /// Ends the writes as if their deadline had passed.
   func withdraw(from host: ReplicaHost) {}
+
+  /// - Parameter last: The answer to its last write.
+  fileprivate final func answer(in inbox: CallInbox, at host: ReplicaHost, last: Answer?) {
+    if case .success = last {
+      inbox.answer(task, isSuccess: true)
+    } else {
+      inbox.answer(task, isSuccess: false)
+    }
+    if host.running?.driver.hasEnded != true { inbox.resumeAnswered() }
+  }
 }
 
-extension WaitingCall.Ending {
+// While it waits for resumed tasks, the replica begins no short batch.
+extension ReplicaHost: CallReceiver {
+  func begin(_ call: any InboxCall, from inbox: CallInbox) {
+    unsafeDowncast(call, to: WriteCall.self).begin(at: self, from: inbox)
+  }
+
+  func withdraw(_ call: any InboxCall) { unsafeDowncast(call, to: WriteCall.self).withdraw(from: self) }
+
+  func setGathering(_ isGathering: Bool) {
+    running?.driver.awaitsCallers = isGathering
+    if !isGathering { scheduleFlush() }
+  }
+}
+
+extension WaitingTask.Ending {
   /// The error of a write that wasn't answered.
   var failure: WriteFailure { self == .maybeWithEffect ? .unknown(.deadline) : .notExecuted(.deadline) }
 }
@@ -22,6 +49,7 @@ extension WaitingCall.Ending {
 final class SingleWriteCall: WriteCall, @unchecked Sendable {
   private let kind: OperationKind
   private let level: UInt8
+  private let isReadable: Bool
   private let stamp: SessionStamp
   private let operation: Bytes
   private let version: Int
@@ -29,96 +57,79 @@ final class SingleWriteCall: WriteCall, @unchecked Sendable {
   private var ticket: UInt64?
   private(set) var answer = Answer.failure(.notExecuted(.deadline))
 
+  /// - Parameter isReadable: Whether the command needs no trial decoding.
   init(
-    _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes, level: UInt8, version: Int,
-    within milliseconds: UInt64?
+    _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes, isReadable: Bool, level: UInt8,
+    version: Int, within milliseconds: UInt64?
   ) {
-    (self.kind, self.stamp, self.operation) = (kind, stamp, operation)
+    (self.kind, self.stamp, self.operation, self.isReadable) = (kind, stamp, operation, isReadable)
     (self.level, self.version, self.milliseconds) = (level, version, milliseconds)
   }
 
-  override func begin(in inbox: WriteInbox) {
-    ticket = inbox.host.write(
+  override func begin(at host: ReplicaHost, from inbox: CallInbox) {
+    ticket = host.write(
       kind, session: stamp, level: level, version: version, within: milliseconds, encoded: operation,
-      command: { $0.writeRaw(operation) },
+      isSurelyReadable: isReadable, command: { $0.writeRaw(operation) },
       then: { [self] in
-        answer = $0
-        inbox.answer(self, last: $0)
+        (answer, ticket) = ($0, nil)
+        answer(in: inbox, at: host, last: $0)
       })
   }
 
   override func withdraw(from host: ReplicaHost) { host.cancel(ticket) }
 }
 
-/// A call with many commands, which share one buffer.
+/// A call with many commands, which share one buffer and one waiter.
+@usableFromInline
 final class BulkWriteCall: WriteCall, @unchecked Sendable {
-  private struct Command {
-    let end: Int
-    let level: UInt8
-    let version: Int
-    /// The reason why it isn't proposed; nil if it is.
-    let refusal: WriteFailure?
-  }
-
-  private let kind: OperationKind
   /// The timeout, or what is left of it when the call begins.
   var milliseconds: UInt64?
-  private var commands: [Command] = []
-  private var writer = ByteWriter()
-  private var tickets: [UInt64?] = []
+  private var group: WriteGroup
+  /// The commands that aren't proposed, with their positions among all.
+  private var refusals: [(position: Int, failure: WriteFailure)] = []
+  private var tickets: Range<UInt64> = 0..<0
   private var answers: [Answer] = []
-  private var openCount = 0
   /// The highest version of the state machine that a command needs.
   private(set) var version = 1
 
-  init(_ kind: OperationKind, within milliseconds: UInt64?) {
-    (self.kind, self.milliseconds) = (kind, milliseconds)
+  init(_ kind: OperationKind, capacity: Int, within milliseconds: UInt64?) {
+    (group, self.milliseconds) = (WriteGroup(kind, capacity: capacity), milliseconds)
   }
 
-  var count: Int { commands.count }
-  var bytes: Int { writer.count }
+  var count: Int { group.writes.count + refusals.count }
+  var bytes: Int { group.operations.count }
 
-  /// Adds the command that `encode` writes.
-  @inline(__always)
-  func add(level: UInt8, version: Int, _ encode: (inout ByteWriter) -> Void) {
-    encode(&writer)
-    commands.append(Command(end: writer.count, level: level, version: version, refusal: nil))
+  /// Adds the command that `encode` writes. If that returns false, the command fails as unreadable.
+  @usableFromInline
+  func add(level: UInt8, version: Int, _ encode: (inout ByteWriter) -> Bool) {
+    guard group.add(level: level, version: version, encode) else {
+      return add(refusal: .notExecuted(.unreadable))
+    }
     self.version = max(self.version, version)
   }
 
   /// Adds a command that has already failed.
-  func add(refusal: WriteFailure) {
-    commands.append(Command(end: writer.count, level: 0, version: 0, refusal: refusal))
-  }
+  @usableFromInline
+  func add(refusal: WriteFailure) { refusals.append((count, refusal)) }
 
   /// Returns the answer to each command, after the call has ended.
-  func answers(after ending: Ending) -> [Answer] {
-    ending == .answered ? answers : commands.map { .failure($0.refusal ?? ending.failure) }
-  }
-
-  override func begin(in inbox: WriteInbox) {
-    (answers, openCount) = (answers(after: .withoutEffect), commands.count)
-    var start = 0
-    for (position, command) in commands.enumerated() {
-      defer { start = command.end }
-      guard command.refusal == nil else {
-        didEndOne(in: inbox)
-        continue
-      }
-      let ticket = inbox.host.write(
-        kind, session: .none, level: command.level, version: command.version, within: milliseconds,
-        command: { $0.writeRaw(writer.bytes[start..<command.end]) },
-        then: { [self] in
-          answers[position] = $0
-          didEndOne(in: inbox)
-        })
-      tickets.append(ticket)
+  func answers(after ending: WaitingTask.Ending) -> [Answer] {
+    let proposed =
+      ending == .answered ? answers : Array(repeating: .failure(ending.failure), count: group.writes.count)
+    guard !refusals.isEmpty else { return proposed }
+    var (all, rest) = ([Answer](), proposed[...])
+    for (position, failure) in refusals {
+      while all.count < position, let answer = rest.popFirst() { all.append(answer) }
+      all.append(.failure(failure))
     }
+    return all + rest
   }
 
-  private func didEndOne(in inbox: WriteInbox) {
-    openCount -= 1
-    if openCount == 0 { inbox.answer(self, last: answers[answers.count - 1]) }
+  override func begin(at host: ReplicaHost, from inbox: CallInbox) {
+    tickets = host.write(group, within: milliseconds) { [self] in
+      (answers, tickets) = ($0, 0..<0)
+      answer(in: inbox, at: host, last: $0.last)
+    }
   }
 
   override func withdraw(from host: ReplicaHost) { for ticket in tickets { host.cancel(ticket) } }

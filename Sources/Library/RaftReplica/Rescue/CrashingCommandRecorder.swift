@@ -80,8 +80,8 @@ final class CrashingCommandRecorder: @unchecked Sendable {
     (file[.current], isRunning) = (current, true)
   }
 
-  func didDecode(_ command: Any) {
-    current.name = Bytes(nameOfCommand(command).utf8.prefix(ApplyingOperationMarker.nameBytesMax))
+  func didDecode(_ name: String) {
+    current.name = Bytes(name.utf8.prefix(ApplyingOperationMarker.nameBytesMax))
     file[.current] = current
   }
 

@@ -93,13 +93,13 @@ package struct SavedSnapshot {
       }
     }
     // Tables may exceed memory, so they go into a database. A start with another store converts that.
-    let isOnDisk = Volume.isSupported && (machine as? any TableMachine)?.hasTables == true
-    guard Machine.self is any StoredStateMachine.Type || isOnDisk else {
+    let isOnDisk = Volume.isSupported && machine.hosted.hasTables
+    guard Machine.traits.isStored || isOnDisk else {
       try save(machine, isPacked: label?.keepsState == true)
       return paused
     }
     // Only the machine itself can replay entries.
-    guard Machine.knownBackups != nil || replay != nil || isOnDisk else {
+    guard !Machine.traits.isOfProgram || replay != nil || isOnDisk else {
       // Counter-example to filling the state directly: the machine fails and rolls back, and the directory starts as a new,
       // empty node.
       try save(SnapshotPassthroughMachine(), isPacked: true)

@@ -65,7 +65,7 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
   /// The limits up to which going through the fields is faster than making a table of them.
   private static var searched: (fields: Int, bytes: Int) { (16, 4 << 10) }
 
-  let bytes: ArraySlice<UInt8>
+  private(set) var bytes: ArraySlice<UInt8>
   /// The value; nil for a missing field, which reads as empty.
   private(set) var value: CodedValue?
   var defaults: CodableValueTree?
@@ -82,6 +82,8 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
   fileprivate var rootType: Any.Type?
   /// The fields, if searching them isn't enough. Only accessed by key, never iterated.
   private var table: [String: CodedValue]?
+  /// The container of a reader that ``ReusedCoders`` own; nil for any other.
+  var kept: KeptContainer?
 
   init(_ value: CodedValue?, in bytes: ArraySlice<UInt8>, attempt: SharedDecodingState?) {
     (self.value, self.bytes, self.attempt) = (value, bytes, attempt)
@@ -99,6 +101,18 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
     let child = CodableByteDecoder(value, in: other ?? bytes, attempt: attempt)
     (child.parent, child.key, child.owner) = (self, key, owner)
     return child
+  }
+
+  /// Decodes the next whole value with a reused reader.
+  ///
+  /// - Parameter name: The field in which the value is stored, for errors.
+  @inline(__always)
+  func decode<Value: Decodable>(_ type: Value.Type, from coded: CodedBytes, named name: String?) throws
+    -> Value
+  {
+    (value, bytes, enteredName) = (coded.root, coded.bytes, name)
+    defer { (value, bytes, table) = (nil, [], nil) }
+    return try decode(type)
   }
 
   /// Makes this the reader of an element of its parent's list.
@@ -197,8 +211,16 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
 
   func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
     guard value?.tag ?? .fields == .fields else { throw mismatch(type, "an object") }
-    if let attempt, parent == nil, !attempt.knowsAnyField { attempt.knowsAnyField = hasField(of: type) }
-    return KeyedDecodingContainer(KeyedByteDecoder(parent: self))
+    guard let known = kept?.place(for: type) else { return makeContainer() }
+    return known.assumingMemoryBound(to: KeyedDecodingContainer<Key>.self).pointee
+  }
+
+  @inline(never)
+  private func makeContainer<Key: CodingKey>() -> KeyedDecodingContainer<Key> {
+    if let attempt, parent == nil, !attempt.knowsAnyField { attempt.knowsAnyField = hasField(of: Key.self) }
+    let container = KeyedDecodingContainer(KeyedByteDecoder<Key>(parent: self))
+    kept?.keep(container, for: Key.self)
+    return container
   }
 
   @inline(never)

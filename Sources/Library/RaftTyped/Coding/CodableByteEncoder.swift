@@ -32,7 +32,14 @@ final class CodableByteEncoder: Encoder {
   fileprivate var fields: [Part] = []
   fileprivate var values = ByteWriter()
 
-  fileprivate init(at place: LinkedCodingPath) { self.place = place }
+  /// The container of an encoder that ``ReusedCoders`` own; nil for any other.
+  var kept: KeptContainer?
+  /// The bytes that the whole value may still take; nil if there is no limit.
+  fileprivate let budget: EncodingBudget?
+
+  init(at place: LinkedCodingPath, within budget: EncodingBudget? = nil) {
+    (self.place, self.budget) = (place, budget)
+  }
 
   /// Appends a value. It appends nothing if that throws.
   ///
@@ -52,6 +59,24 @@ final class CodableByteEncoder: Encoder {
     encoder.rootType = Value.self
     try encoder.take(value)
     encoder.write(into: &writer)
+  }
+
+  /// Does the same, but skips the rest of the value once it exceeds a budget.
+  static func write(_ value: some Encodable, into writer: inout ByteWriter, within budget: EncodingBudget)
+    throws
+  {
+    try CodableByteEncoder(at: .root, within: budget).encode(value, at: nil) { $0(&writer) }
+  }
+
+  /// Appends the next whole value with a reused encoder.
+  ///
+  /// - Parameter name: The name of the only field, which gets the value; nil to write the value itself.
+  func write<Value: Encodable>(_ value: Value, named name: String?, into writer: inout ByteWriter) throws {
+    guard name != nil || !Self.isPlain(Value.self) else { return Self.writePlain(value, into: &writer) }
+    reset()
+    enteredName = name
+    try take(value)
+    write(into: &writer)
   }
 
   private func reset() {
@@ -86,7 +111,15 @@ final class CodableByteEncoder: Encoder {
   }
 
   func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
-    KeyedEncodingContainer(KeyedByteEncoder(parent: self))
+    guard let known = kept?.place(for: type) else { return makeContainer() }
+    return known.assumingMemoryBound(to: KeyedEncodingContainer<Key>.self).pointee
+  }
+
+  @inline(never)
+  private func makeContainer<Key: CodingKey>() -> KeyedEncodingContainer<Key> {
+    let container = KeyedEncodingContainer(KeyedByteEncoder<Key>(parent: self))
+    kept?.keep(container, for: Key.self)
+    return container
   }
 
   func unkeyedContainer() -> any UnkeyedEncodingContainer {
@@ -118,15 +151,18 @@ final class CodableByteEncoder: Encoder {
   fileprivate func encode<Value: Encodable>(
     _ value: Value, at key: @autoclosure () -> (any CodingKey)?, _ add: ((inout ByteWriter) -> Void) -> Void
   ) throws {
+    guard budget?.admits(value) ?? true else { return }
     guard !Self.isPlain(Value.self) else { return add { Self.writePlain(value, into: &$0) } }
-    let encoder = CodableByteEncoder(at: place(at: key()))
+    let encoder = CodableByteEncoder(at: place(at: key()), within: budget)
     try encoder.take(value)
     add { encoder.write(into: &$0) }
   }
 
   private func take<Value: Encodable>(_ value: Value) throws {
     try value.encode(to: self)
-    guard let elementCount, elementCount > 1, let width = Self.memberWidth(ofUnordered: Value.self) else {
+    guard let elementCount, elementCount > 1, budget?.isExceeded != true,
+      let width = Self.memberWidth(ofUnordered: Value.self)
+    else {
       return
     }
     try sortElements(inGroupsOf: width)
@@ -223,6 +259,7 @@ final class CodableByteEncoder: Encoder {
   fileprivate func addField(
     _ name: String, open: CodableByteEncoder? = nil, _ write: (inout ByteWriter) -> Void
   ) {
+    guard budget?.take(name.utf8.count) ?? true else { return }
     if fields.capacity == 0 {
       fields.reserveCapacity(4)
       values.bytes.reserveCapacity(56)
@@ -260,7 +297,9 @@ extension CodableByteEncoder: SingleValueEncodingContainer {
 
   func encodeNil() { set(CodableValueTree.null.write) }
   func encode(_ value: Bool) { set(CodableValueTree.bool(value).write) }
-  func encode(_ value: String) { set { CodableValueTree.write(value, into: &$0) } }
+  func encode(_ value: String) {
+    if budget?.take(value.utf8.count) ?? true { set { CodableValueTree.write(value, into: &$0) } }
+  }
   func encode(_ value: Double) { set(CodableValueTree.double(value).write) }
   func encode(_ value: Float) { encode(Double(value)) }
   func encode(_ value: Int) { set { $0.writeCoded(value) } }
@@ -301,6 +340,7 @@ private struct KeyedByteEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol 
   func encode(_ value: UInt64, forKey key: Key) { parent.addField(key.stringValue) { $0.writeCoded(value) } }
 
   func encode(_ value: String, forKey key: Key) {
+    guard parent.budget?.take(value.utf8.count) ?? true else { return }
     parent.addField(key.stringValue) { CodableValueTree.write(value, into: &$0) }
   }
 
@@ -315,7 +355,7 @@ private struct KeyedByteEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol 
   private func open(_ key: any CodingKey) -> CodableByteEncoder {
     let name = key.stringValue
     if let opened = parent.fields.last(where: { $0.name == name })?.open { return opened }
-    let nested = CodableByteEncoder(at: parent.place(at: key))
+    let nested = CodableByteEncoder(at: parent.place(at: key), within: parent.budget)
     parent.addField(name, open: nested) { _ in }
     return nested
   }
@@ -355,6 +395,7 @@ private struct UnkeyedByteEncoder: UnkeyedEncodingContainer {
 
   // `Data` calls this one.
   func encode<Run: Sequence>(contentsOf run: Run) where Run.Element == UInt8 {
+    guard parent.budget?.take(run.underestimatedCount) ?? true else { return }
     guard parent.isRun || count == 0 else {
       for byte in run { add { $0.writeCoded(byte) } }
       return
@@ -371,7 +412,8 @@ private struct UnkeyedByteEncoder: UnkeyedEncodingContainer {
   func encode(_ value: UInt128) throws { try encode("\(value)") }
 
   private func open() -> CodableByteEncoder {
-    let nested = CodableByteEncoder(at: parent.place(at: IndexCodingKey(intValue: count)))
+    let nested = CodableByteEncoder(
+      at: parent.place(at: IndexCodingKey(intValue: count)), within: parent.budget)
     add { _ in }
     let start = parent.openElements.last?.bytes.upperBound ?? 0
     parent.openElements.append(.init(bytes: start..<parent.elements.count, open: nested))

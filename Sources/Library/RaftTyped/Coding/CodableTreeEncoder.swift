@@ -37,7 +37,7 @@ struct IndexCodingKey: CodingKey {
 
 /// A value that is being encoded. Containers write into it, also after nested ones were handed out.
 ///
-/// Unlike ``CodableByteEncoder``, it can leave collections for later, substitute types, and stop at a budget.
+/// Unlike ``CodableByteEncoder``, it can leave collections for later, and substitute types.
 final class CodableTreeEncoder: Encoder {
   enum ChildValue {
     case done(CodableValueTree)
@@ -56,7 +56,6 @@ final class CodableTreeEncoder: Encoder {
 
   let place: LinkedCodingPath
   let isDeferring: Bool
-  let budget: EncodingBudget?
   /// Whether this is a whole value, which a nested container of the same name replaces instead of extending it.
   private(set) var isFinished = false
   private var single: CodableValueTree?
@@ -67,8 +66,8 @@ final class CodableTreeEncoder: Encoder {
   var elements: [ChildValue]?
   var bytes: Bytes = []
 
-  init(at place: LinkedCodingPath, isDeferring: Bool = false, within budget: EncodingBudget? = nil) {
-    (self.place, self.isDeferring, self.budget) = (place, isDeferring, budget)
+  init(at place: LinkedCodingPath, isDeferring: Bool = false) {
+    (self.place, self.isDeferring) = (place, isDeferring)
   }
 
   var codingPath: [any CodingKey] { place.path }
@@ -110,11 +109,10 @@ final class CodableTreeEncoder: Encoder {
 
   /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodableSnapshotEncoder``.
   static func part<Value: Encodable>(
-    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, isDeferring: Bool,
-    within budget: EncodingBudget? = nil
+    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, isDeferring: Bool
   ) throws -> ChildValue {
     guard isDeferring, Value.self != String.self, Value.self != Int.self, Value.self != Bytes.self else {
-      return .done(try encode(value, at: place(), within: budget))
+      return .done(try encode(value, at: place()))
     }
     // The cast of the value alone would also unwrap an optional.
     if Value.self is any StreamedCollection.Type, let collection = value as? any StreamedCollection {
@@ -127,19 +125,14 @@ final class CodableTreeEncoder: Encoder {
   }
 
   static func encode<Value: Encodable>(
-    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, within budget: EncodingBudget? = nil
+    _ value: Value, at place: @autoclosure () -> LinkedCodingPath
   ) throws
     -> CodableValueTree
   {
     if Value.self == String.self, let text = value as? String { return .string(text) }
     if Value.self == Int.self, let number = value as? Int { return integer(number) }
     if Value.self == Bytes.self, let bytes = value as? Bytes { return .bytes(bytes) }
-    if let budget {
-      // Each element takes at least a byte.
-      let count = Value.self is any StreamedCollection.Type ? (value as? any Collection)?.count : nil
-      guard budget.admits(count ?? 0) else { return .null }
-    }
-    let draft = CodableTreeEncoder(at: place(), within: budget)
+    let draft = CodableTreeEncoder(at: place())
     try value.encode(to: draft)
     if let other = CodingTypeSubstitution.current.get()?.encode?(Value.self, { draft.value }) { return other }
     guard draft.elements != nil, let width = CodableByteEncoder.memberWidth(ofUnordered: Value.self),
@@ -188,7 +181,7 @@ extension CodableTreeEncoder: SingleValueEncodingContainer {
   func encode(_ value: Int128) { single = .string("\(value)") }
   func encode(_ value: UInt128) { single = .string("\(value)") }
   func encode<Value: Encodable>(_ value: Value) throws {
-    (wrapped, single) = (try Self.part(value, at: place, isDeferring: isDeferring, within: budget), nil)
+    (wrapped, single) = (try Self.part(value, at: place, isDeferring: isDeferring), nil)
   }
 }
 
@@ -201,9 +194,7 @@ private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContaine
 
   @inline(__always)
   private func add(part: CodableTreeEncoder.ChildValue, _ key: Key) {
-    let name = key.stringValue
-    draft.budget?.charge(for: part, nameBytes: name.utf8.count)
-    draft.add(part, named: name)
+    draft.add(part, named: key.stringValue)
   }
 
   func encodeNil(forKey key: Key) { add(.null, key) }
@@ -223,7 +214,7 @@ private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContaine
 
   func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
     let encoded = try CodableTreeEncoder.part(
-      value, at: .below(draft.place, key), isDeferring: draft.isDeferring, within: draft.budget)
+      value, at: .below(draft.place, key), isDeferring: draft.isDeferring)
     add(part: encoded, key)
   }
 
@@ -237,7 +228,7 @@ private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContaine
       return opened
     }
     let nested = CodableTreeEncoder(
-      at: .below(draft.place, key), isDeferring: draft.isDeferring, within: draft.budget)
+      at: .below(draft.place, key), isDeferring: draft.isDeferring)
     draft.add(.open(nested), named: name)
     return nested
   }
@@ -282,23 +273,20 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
 
   // `Data` calls this one.
   func encode<Run: Sequence>(contentsOf run: Run) where Run.Element == UInt8 {
-    guard draft.budget?.admits(run.underestimatedCount) ?? true else { return }
     if draft.elements?.isEmpty == true { return draft.bytes.append(contentsOf: run) }
     for byte in run { encode(byte) }
   }
 
   // Nothing is deferred here, because a draft for each element of a long list would take more memory than a tree.
   func encode<Value: Encodable>(_ value: Value) throws {
-    let element = try CodableTreeEncoder.encode(value, at: nextPlace, within: draft.budget)
-    draft.budget?.charge(for: .done(element))
-    append(.done(element))
+    append(.done(try CodableTreeEncoder.encode(value, at: nextPlace)))
   }
 
   func encode(_ value: Int128) throws { try encode("\(value)") }
   func encode(_ value: UInt128) throws { try encode("\(value)") }
 
   private func open() -> CodableTreeEncoder {
-    let nested = CodableTreeEncoder(at: nextPlace, isDeferring: draft.isDeferring, within: draft.budget)
+    let nested = CodableTreeEncoder(at: nextPlace, isDeferring: draft.isDeferring)
     append(.open(nested))
     return nested
   }

@@ -1,6 +1,6 @@
 /// The bytes that a value may still take. Once they are exceeded, the encoder skips the rest of the value.
 ///
-/// It counts no more than the bytes of the tree, so a value that fits is never refused. It throws no error, because that would
+/// It counts no more than the bytes of the value, so a value that fits is never refused. It throws no error, because that would
 /// pass through the program's `encode(to:)`, where a `try!` would stop every replica.
 final class EncodingBudget {
   private var bytesLeft: Int
@@ -9,19 +9,20 @@ final class EncodingBudget {
 
   var isExceeded: Bool { bytesLeft < 0 }
 
-  /// Returns whether there is room for more bytes. If not, the budget is exceeded.
-  func admits(_ bytes: Int) -> Bool {
-    if bytes > bytesLeft { bytesLeft = -1 }
+  /// Counts bytes, and returns whether they fit.
+  func take(_ bytes: Int) -> Bool {
+    bytesLeft = max(bytesLeft - bytes, -1)
     return !isExceeded
   }
 
-  /// Counts a field or an element. Those inside it have been counted already.
-  func charge(for part: CodableTreeEncoder.ChildValue, nameBytes: Int = 0) {
-    bytesLeft -= 1 + nameBytes
-    switch part {
-    case .done(.string(let text)): bytesLeft -= text.utf8.count
-    case .done(.bytes(let bytes)): bytesLeft -= bytes.count
-    default: break
-    }
+  /// Returns whether to encode a value. It counts the length of a string or a collection.
+  @inline(never)
+  func admits<Value>(_ value: Value) -> Bool {
+    if Value.self == Int.self { return !isExceeded }
+    if Value.self == String.self { return take(_identityCast(value, to: String.self).utf8.count) }
+    if Value.self == Bytes.self { return take(_identityCast(value, to: Bytes.self).count) }
+    // Each element takes at least a byte.
+    let count = Value.self is any StreamedCollection.Type ? (value as? any Collection)?.count : nil
+    return take(count ?? 0)
   }
 }

@@ -5,6 +5,8 @@ struct QueueRules<State: CodableStateMachine>: Sendable {
   typealias Machine = CodableMachine<State>
 
   let apply: @Sendable (inout Machine, Machine.Command, ApplyContext) -> Machine.Outcome
+  let refusal: @Sendable (OutboxFullError) -> Machine.Outcome
+  let fullOutbox: @Sendable (State.Outcome) -> OutboxFullError?
   let didSkip: @Sendable (inout Machine, Machine.Command, _ time: UInt64) -> Void
   let agenda: @Sendable (Machine, _ time: UInt64, _ timersMax: Int) -> QueueAgenda
   let effect: @Sendable (State.Command, State.Outcome) -> QueueEffect<State.Command, State.Outcome>
@@ -17,6 +19,7 @@ extension TypedStateMachine {
   func queues(among tables: [TableSlot]) -> (MachineQueues, rules: Any) {
     let rules = QueueRules<Self>(
       apply: { $0.applyWithQueues($1, at: $2) },
+      refusal: { CodableMachine<Self>.outcome(.failure($0)) }, fullOutbox: { $0.fullOutbox },
       didSkip: { if $1.value.value is TimerCommand<Self> { _ = $0.takeTimer(at: $2) } },
       agenda: { $0.findAgenda(at: $1, timersMax: $2) }, effect: { Self.effect(of: $0, $1) },
       timerCommand: { AnyTypedCommand(TimerCommand<Self>()) },
@@ -57,31 +60,8 @@ extension CodableMachine where State: TypedStateMachine {
     return Self.outcome(.success(ids ?? []))
   }
 
-  private static func outcome(_ result: Result<[EventID], OutboxFullError>) -> Outcome {
+  fileprivate static func outcome(_ result: Result<[EventID], OutboxFullError>) -> Outcome {
     Outcome(AnyTypedReply(CodableCommandResult<OutboxCommand<State>>(result)))
-  }
-
-  /// Applies a command of the program.
-  private mutating func applyOwn(_ command: Command, at context: ApplyContext) -> Outcome {
-    let isFull = withUnsafeMutablePointer(to: &state) { state in
-      queues.beginCommand(in: state)
-      return queues.hasFullOutbox(in: state)
-    }
-    // The command can't know that it will be refused, so the fields that aren't tables must roll back too. The copy makes
-    // it copy any array that it changes, which is why only an outbox that is full beforehand refuses.
-    let before = isFull ? state : nil
-    let outcome = applyToTables(command, at: context)
-    let hasThrown = outcome.value.stored.isRefusal
-    if let before, !hasThrown, let error = withUnsafeMutablePointer(to: &state, { queues.refusal(in: $0) }) {
-      state = before
-      return Self.outcome(.failure(error))
-    }
-    withUnsafeMutablePointer(to: &state) { state in
-      if queues.endCommand(in: state, at: context, hasThrown: hasThrown) {
-        database?.measureChanges(in: state)
-      }
-    }
-    return outcome
   }
 
   /// Removes the timer that runs next, if it may run at a time.
@@ -136,7 +116,45 @@ extension CodableMachine where State: TypedStateMachine {
   }
 }
 
-extension CodableMachine: QueueingMachine {
+extension CodableMachine {
+  /// Runs a command of the program, as ``runCommand(at:_:)`` does, in a machine with timers or outboxes.
+  @inline(never)
+  mutating func runWithQueues(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool)
+    -> OutboxFullError?
+  {
+    let isFull = withUnsafeMutablePointer(to: &state) { state in
+      queues.beginCommand(in: state)
+      return queues.hasFullOutbox(in: state)
+    }
+    // The command can't know that it will be refused, so the fields that aren't tables must roll back too. The copy makes
+    // it copy any array that it changes, which is why only an outbox that is full beforehand refuses.
+    let before = isFull ? state : nil
+    let hasThrown = runOnTables(at: context, command)
+    if let before, !hasThrown, let error = withUnsafeMutablePointer(to: &state, { queues.refusal(in: $0) }) {
+      state = before
+      return error
+    }
+    withUnsafeMutablePointer(to: &state) { state in
+      if queues.endCommand(in: state, at: context, hasThrown: hasThrown) {
+        database?.measureChanges(in: state)
+      }
+    }
+    return nil
+  }
+
+  /// Returns the outcome of a command that a full outbox has refused.
+  func outcome(for refusal: OutboxFullError) -> Outcome {
+    guard let queueRules else { preconditionFailure("only a machine with an outbox has a full one") }
+    return queueRules.refusal(refusal)
+  }
+
+  /// Returns the refusal by a full outbox that an outcome stands for; nil if it is any other.
+  package func fullOutbox(in outcome: Outcome) -> OutboxFullError? { queueRules?.fullOutbox(outcome.value) }
+
+  package func invitesRetry(_ outcome: AnyOutcome) -> Bool {
+    hasQueues && fullOutbox(in: outcome.value(as: Outcome.self)) != nil
+  }
+
   package var hasQueues: Bool { queueRules != nil }
 
   package var backlog: QueueBacklog {
@@ -156,13 +174,12 @@ extension CodableMachine: QueueingMachine {
     queueRules?.agenda(self, time, timersMax) ?? QueueAgenda(hasEvents: false)
   }
 
-  package mutating func dropTimer(ofSkipped command: Any, at time: UInt64) {
-    if let command = command as? Command, let queueRules { queueRules.didSkip(&self, command, time) }
+  /// Removes the timer that a skipped command would have run. If it stayed, the leader would run it again.
+  package mutating func didSkip(_ command: ByteReader, at time: UInt64) {
+    // Any other machine needs no decoding, which may be what has crashed the nodes.
+    var reader = command
+    if let queueRules, let command = try? Command(from: &reader) { queueRules.didSkip(&self, command, time) }
   }
-}
-
-extension CodableMachine.Outcome: QueueOutcome {
-  package var fullOutbox: OutboxFullError? { (value as? any QueueOutcome)?.fullOutbox }
 }
 
 extension CodableMachine {
@@ -182,13 +199,18 @@ extension CodableMachine {
     }
   }
 
-  func activity(in change: Any) -> QueueActivity? {
-    guard let change = change as? AppliedCommand<Command, Outcome> else { return nil }
-    return switch effect(of: change.command, change.outcome) {
-    case .timer(let field, let id, _, _): .ran(field: field, id, change.context)
+  /// Returns what an applied command has done with a timer or an outbox; nil if nothing.
+  package func activity(of command: Command, _ outcome: Outcome, at context: ApplyContext) -> QueueActivity? {
+    switch effect(of: command, outcome) {
+    case .timer(let field, let id, _, _): .ran(field: field, id, context)
     case .delivered(let outbox, let ids): .removed(outbox: outbox, ids)
     case .ordinary, .nothing: nil
     }
+  }
+
+  /// Returns the stored name of the outbox at an offset of the state; nil if there is none.
+  package func nameOfOutbox(at offset: Int?) -> String? {
+    queues.outboxes.first { $0.table.offset == offset }?.name
   }
 
   /// Returns whether a timer waits in the field with a stored name.

@@ -38,7 +38,7 @@ public struct Outbox<Event: Codable & Sendable>: Sendable {
   public mutating func append(_ event: Event) { head.appended.append(RowBox(event)) }
 
   /// Returns the first events after an ID.
-  func entries(after last: EventID?, countMax: Int) -> [Entry] {
+  package func entries(after last: EventID?, countMax: Int) -> [Entry] {
     var entries: [Entry] = []
     for (id, event) in events.rows(from: last) where id != last {
       entries.append(Entry(id: id, event: event))

@@ -11,5 +11,3 @@ public struct OutboxFullError: Error, Codable, Hashable, Sendable, CustomStringC
     "not executed: the outbox '\(outbox)' has reached its limit of \(limit) undelivered events; try again later"
   }
 }
-
-extension OutboxFullError: PassingError {}

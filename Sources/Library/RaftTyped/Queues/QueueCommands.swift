@@ -19,8 +19,8 @@ struct TimerCommand<State: TypedStateMachine>: TypedCommand {
 
 /// Removes delivered events from an outbox, and returns their IDs. Its refusal stands for that of any command which meets
 /// a full outbox.
-struct OutboxCommand<State: TypedStateMachine>: TypedCommand {
-  static var name: String { "raftnode.outbox" }
+package struct OutboxCommand<State: TypedStateMachine>: TypedCommand {
+  package static var name: String { "raftnode.outbox" }
 
   /// The stored name of the outbox.
   let outbox: String
@@ -28,15 +28,25 @@ struct OutboxCommand<State: TypedStateMachine>: TypedCommand {
   /// It bounds the work. As a constant of the build, it could never change.
   let countMax: UInt16
 
-  func apply(to state: inout State, at context: ApplyContext) throws(OutboxFullError) -> [EventID] { [] }
+  package init(outbox: String, through: EventID, countMax: UInt16) {
+    (self.outbox, self.through, self.countMax) = (outbox, through, countMax)
+  }
+
+  package func apply(to state: inout State, at context: ApplyContext) throws(OutboxFullError) -> [EventID] {
+    []
+  }
 }
 
 extension TypedStateMachine {
+  /// The library's own commands.
+  static var libraryCommands: [any TypedCommand<Self>.Type] {
+    [TimerCommand<Self>.self, OutboxCommand<Self>.self]
+  }
+
   /// Returns the library's own command with a name.
   @usableFromInline
   static func libraryCommand(named name: String) -> (any TypedCommand<Self>.Type)? {
-    if name == TimerCommand<Self>.name { return TimerCommand<Self>.self }
-    return name == OutboxCommand<Self>.name ? OutboxCommand<Self>.self : nil
+    libraryCommands.first { $0.name == name }
   }
 }
 
@@ -50,7 +60,8 @@ extension AnyTypedCommand {
   package var isOfLibrary: Bool { State.libraryCommand(named: type(of: value).name) != nil }
 }
 
-extension AnyTypedReply: QueueOutcome {
+extension AnyTypedReply {
+  /// The refusal by a full outbox that it stands for; nil if it is any other reply.
   @usableFromInline package var fullOutbox: OutboxFullError? {
     if case .failure(let error)? = result(of: OutboxCommand<State>.self) { error } else { nil }
   }

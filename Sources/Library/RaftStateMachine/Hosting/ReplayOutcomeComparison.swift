@@ -1,7 +1,7 @@
 import RaftCore
 
 /// An outcome whose encoding names its fields, which allows a closer comparison than that of its bytes.
-protocol FieldComparableOutcome {
+package protocol FieldComparableOutcome {
   /// Returns the encoding; nil if it gives up, which it does soon after `bytesMax` bytes.
   func encoded(upTo bytesMax: Int) -> Bytes?
   /// Returns whether this replayed outcome differs by more than the order of its elements, added or removed fields, rounding,
@@ -13,9 +13,11 @@ protocol FieldComparableOutcome {
 ///
 /// Outcomes have never had to encode equally in each process, or to keep their type. So any difference that the order of a `Set`
 /// or a changed type could explain counts as none. Otherwise, a correct program would stop after a crash.
-enum ReplayOutcomeComparison {
+package enum ReplayOutcomeComparison {
   /// Compares an outcome, whose encoding is `replayed`, with the recorded one.
-  static func differs<Outcome: ByteCodable>(_ outcome: Outcome, as replayed: Bytes, from recorded: Bytes)
+  package static func differs<Outcome: ByteCodable>(
+    _ outcome: Outcome, as replayed: Bytes, from recorded: Bytes
+  )
     -> Bool
   {
     guard replayed != recorded else { return false }
@@ -38,7 +40,7 @@ enum ReplayOutcomeComparison {
   }
 
   /// Returns the number of bytes that `other` lacks, in whichever order it has them.
-  static func missingCount(of bytes: some Sequence<UInt8>, in other: some Sequence<UInt8>) -> Int {
+  package static func missingCount(of bytes: some Sequence<UInt8>, in other: some Sequence<UInt8>) -> Int {
     var surplus = [Int](repeating: 0, count: 256)
     for byte in bytes { surplus[Int(byte)] += 1 }
     for byte in other { surplus[Int(byte)] -= 1 }

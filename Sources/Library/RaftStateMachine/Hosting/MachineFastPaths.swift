@@ -38,12 +38,6 @@ package protocol MachineFastPaths<Machine>: AnyObject {
   func wantedRecords(of command: Machine.Command) -> [PrefetchRequest]
   /// Returns the stored records that a query will probably read.
   func wantedRecords(ofQuery query: Machine.Query) -> [PrefetchRequest]
-  /// Tells a machine whose state was loaded the feature level of that state.
-  func resume(_ machine: inout Machine, at level: UInt8)
-  /// Tells a machine that the cluster's time was corrected. The machine keeps the offset in its own state.
-  func correctTime(of machine: inout Machine, to offset: LogToWallClockOffset)
-  /// Tells a machine the latest split, with each configuration of the log. It is nil in a cluster that a recovery or a restore has made.
-  func follow(_ split: Split?, in machine: inout Machine)
   /// Returns the notable changes that the summary has gained since the last call.
   func takeNotableChanges() -> [AuditEvent]
 
@@ -62,8 +56,6 @@ extension MachineFastPaths {
   package func read(_ machine: Machine, _ query: Machine.Query, at moment: ReadContext) -> Machine.Answer {
     machine.read(query)
   }
-  package func correctTime(of machine: inout Machine, to offset: LogToWallClockOffset) {}
-  package func follow(_ split: Split?, in machine: inout Machine) {}
   package func wantedRecords(of command: Machine.Command) -> [PrefetchRequest] { [] }
   package func wantedRecords(ofQuery query: Machine.Query) -> [PrefetchRequest] { [] }
   package func takeNotableChanges() -> [AuditEvent] { [] }

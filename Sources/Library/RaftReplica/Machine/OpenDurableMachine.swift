@@ -1,38 +1,10 @@
 import RaftCore
 import RaftStore
 
-/// The transactions of a machine that lives in its own files. An error becomes the failure of its `MachineState`.
-package protocol MachineTransactions<Command, Outcome>: AnyObject, Sendable {
-  associatedtype Command
-  associatedtype Outcome
-
-  /// Applies a command, and begins a transaction if none is open.
-  func apply(_ command: Command, at context: ApplyContext) throws(MalformedBytes) -> Outcome
-
-  /// Commits the commands together with the state's records.
-  func commit()
-}
-
-/// A state machine that needs a `DurableMachineMetadataDevice`.
-package protocol DirectoryBackedMachine: StoredStateMachine {
-  /// Its ``MachineTransactions``; nil until it is kept in a state.
-  var opened: AnyObject? { get }
-}
-
-extension StateMachine {
-  /// Whether the machine lives in its own files.
-  package static var hasOwnFiles: Bool { self is any DirectoryBackedMachine.Type }
-
-  /// The transactions of such a machine; nil for any other.
-  package var transactions: (any MachineTransactions<Command, Outcome>)? {
-    (self as? any DirectoryBackedMachine)?.opened as? any MachineTransactions<Command, Outcome>
-  }
-}
-
-/// A ``DurableStateMachine`` that is open in the directory of a state.
+/// A ``DurableStateMachine`` that is open in the directory of a state. An error becomes the failure of that state.
 ///
 /// It is `@unchecked Sendable` because, like the state, it is used by one thread at a time.
-final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
+final class OpenDurableMachine<Machine: DurableStateMachine>: @unchecked Sendable {
   let machine: Machine
   private let state: MachineState
   private let folder: DurableMachineMetadataDevice
@@ -68,6 +40,7 @@ final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransaction
     try folder.flush()
   }
 
+  /// Applies a command, and begins a transaction if none is open.
   func apply(_ command: Machine.Command, at context: ApplyContext) throws(MalformedBytes) -> Machine.Outcome {
     try change("apply a command (revision \(context.revision))", cause: .machine) {
       try machine.apply(command, at: context)
@@ -84,6 +57,7 @@ final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransaction
     try change("restore a snapshot", cause: .machine) { try machine.restore(from: next) }
   }
 
+  /// Commits the commands together with the state's records.
   func commit() {
     state.spill()
     var changes = folder.takeChanges()

@@ -1,0 +1,24 @@
+import RaftCore
+
+extension KeyValueMachine: HostedStateMachine {
+  package static var declaredTraits: MachineTraits {
+    var traits = MachineTraits(.store)
+    (traits.isOfProgram, traits.isSplittable) = (false, true)
+    return traits
+  }
+
+  // The default does the same, but in generic code.
+  package mutating func apply(_ command: ByteReader, at context: ApplyContext, keepsOutcome: Bool)
+    throws(MalformedBytes) -> AnyOutcome?
+  {
+    let outcome = apply(try KeyValueCommand(whole: command), at: context)
+    return keepsOutcome ? BoxedOutcome(outcome) : nil
+  }
+
+  package mutating func resume(atLevel level: UInt8) {
+    keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level))
+    keepCounts()
+  }
+
+  package mutating func correctTime(to offset: LogToWallClockOffset) { keyspace.correctTime(to: offset) }
+}
