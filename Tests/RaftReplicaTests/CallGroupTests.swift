@@ -28,7 +28,9 @@ private final class Verdicts: Sendable {
   private let all = Mutex<[(number: Int, result: Result<Int, any Error>)]>([])
 
   /// Proposes one command or three, of which some are cancelled, and some have hardly any time.
-  func call(_ number: Int, at replica: CodableReplica<Marks>, pause: @escaping @Sendable () async -> Void) async {
+  func call(_ number: Int, at replica: CodableReplica<Marks>, pause: @escaping @Sendable () async -> Void)
+    async
+  {
     let timeout: Duration? = number % 7 == 3 ? .milliseconds(1) : nil
     let numbers = (0..<(number % 2 == 0 ? 1 : 3)).map { 3 * number + $0 }
     await withTaskGroup { group in
@@ -73,6 +75,20 @@ private final class Verdicts: Sendable {
   }
 }
 
+private final class QueueExecutor: TaskExecutor, @unchecked Sendable {
+  private let queue = DispatchQueue(label: "preferred")
+  private let key = DispatchSpecificKey<Bool>()
+
+  init() { queue.setSpecific(key: key, value: true) }
+
+  var isCurrent: Bool { DispatchQueue.getSpecific(key: key) == true }
+
+  func enqueue(_ job: consuming ExecutorJob) {
+    let job = UnownedJob(job)
+    queue.async { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+  }
+}
+
 @Suite("Groups of callers", .timeLimit(.minutes(10)))
 struct CallGroupTests {
   private func start() async throws -> [CodableReplica<Marks>] {
@@ -94,7 +110,9 @@ struct CallGroupTests {
       }
     }
     // A replica's writes run in order, so none is left behind these.
-    for (position, replica) in replicas.enumerated() { try await replica.propose(Mark(number: -1 - position)) }
+    for (position, replica) in replicas.enumerated() {
+      try await replica.propose(Mark(number: -1 - position))
+    }
     let counts = verdicts.check(try await replicas[2].read { $0.numbers })
     #expect(counts.succeeded > 900 && counts.ruledOut > 0)
     for replica in replicas { await replica.stop() }
@@ -129,6 +147,20 @@ struct CallGroupTests {
 
   @Test("the same holds for 1,000 seeds", .long)
   func manySeeds() async throws { try await search(11...1_010) }
+
+  @Test("a caller that prefers an executor is resumed on it", .realTime, arguments: [1, 20])
+  func preferredExecutor(callers: Int) async throws {
+    let (replicas, executor) = (try await start(), QueueExecutor())
+    try await withThrowingDiscardingTaskGroup { group in
+      for caller in 0..<callers {
+        group.addTask(executorPreference: executor) {
+          try await replicas[0].propose(Mark(number: caller))
+          #expect(executor.isCurrent)
+        }
+      }
+    }
+    for replica in replicas { await replica.stop() }
+  }
 
   @Test("a caller that blocks its thread doesn't hold up the others of its group", .realTime)
   func blockingCaller() async throws {

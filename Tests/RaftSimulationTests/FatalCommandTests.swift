@@ -94,7 +94,7 @@ struct FatalCommandTests {
     }
     let witness = try #require(made)
     witness.willRun(in: EntryID(term: Term(1), index: LogIndex(2)), as: Revision(7))
-    witness.didDecode(Result<String, Never>.success("secret"))
+    witness.didDecode(nameOfCommand(Result<String, Never>.success("secret")))
     #expect(try ApplyCrashMarkerFile(in: root.path)[.current]?.title == "revision 7 (success)")
     witness.didRun()
     witness.pause()

@@ -4,6 +4,7 @@ import RaftTransport
 import Synchronization
 
 /// A call that a task leaves to a loop until it has been answered.
+@usableFromInline
 package protocol InboxCall: AnyObject, Sendable {
   var task: WaitingTask { get }
 }
@@ -25,6 +26,7 @@ package protocol CallReceiver: AnyObject, Sendable {
 /// as well as for its own.
 ///
 /// It is `@unchecked Sendable` because everything outside of the lock is used only on the loop.
+@usableFromInline
 package final class CallInbox: @unchecked Sendable {
   private struct Arrivals {
     var calls: [any InboxCall] = []
@@ -61,10 +63,14 @@ package final class CallInbox: @unchecked Sendable {
   }
 
   /// Passes a call to the loop, and waits for its end.
-  package func run(_ call: any InboxCall) async -> WaitingTask.Ending {
+  @usableFromInline
+  package nonisolated(nonsending) func run(_ call: any InboxCall) async -> WaitingTask.Ending {
     let task = call.task
     await withTaskCancellationHandler {
-      guard isSimulated else { return await task.park(with: call, in: self) }
+      // A task that prefers an executor must go through its queue anyway.
+      guard isSimulated || withUnsafeCurrentTask(body: { $0?.unownedTaskExecutor != nil }) else {
+        return await task.park(with: call, in: self)
+      }
       await withUnsafeContinuation { if task.suspend($0) { add(call) } }
     } onCancel: {
       task.cancel(on: loop, mayHaveEffect: true) { [receiver] in receiver.withdraw(call) }
@@ -105,7 +111,7 @@ package final class CallInbox: @unchecked Sendable {
   package func answer(_ task: WaitingTask, isSuccess: Bool) {
     openCount -= 1
     guard isSuccess, openCount > 0 || !answered.isEmpty, !isSimulated else { return task.end(.answered) }
-    guard let job = task.endParked() else { return }
+    guard let job = task.endInGroup() else { return }
     if gathering == nil { beginGathering() }
     if answered.isEmpty { loop.async { self.resumeAnswered() } }
     answered.append(job)

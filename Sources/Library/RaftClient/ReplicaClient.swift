@@ -74,10 +74,9 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
   ) async throws -> Command.Reply {
     let (coder, wrapped) = (try commands.coder(of: Command.self, in: State.self), AnyTypedCommand(command))
     try State.validate(wrapped)
-    var writer = ByteWriter(capacity: 64)
-    guard coder.encode(command, into: &writer) else { throw ReplicaError.notExecuted(.unreadable) }
+    guard let encoded = coder.encoded(command) else { throw ReplicaError.notExecuted(.unreadable) }
     let bytes = try await perform(
-      writer.bytes, named: Command.name, version: State.version(of: wrapped), key: idempotencyKey,
+      encoded, named: Command.name, version: State.version(of: wrapped), key: idempotencyKey,
       timeout: timeout)
     return try CodableCommandResult<Command>.reply(in: bytes)
   }

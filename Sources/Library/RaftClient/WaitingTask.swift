@@ -7,8 +7,10 @@ import Synchronization
 /// its own executor, and gets the task as a job that any thread can run.
 ///
 /// Its variables need no isolation, because the atomic `steps` orders all accesses.
+@usableFromInline
 package actor WaitingTask: SerialExecutor {
   /// The way in which a call has ended.
+  @usableFromInline
   package enum Ending: Sendable {
     case answered
     /// The task was cancelled, and the call is known to have no effect.
@@ -53,7 +55,7 @@ package actor WaitingTask: SerialExecutor {
 
   /// Suspends the task, and then adds its call to an inbox, unless it is already cancelled.
   @inline(__always)
-  nonisolated func park(with call: any InboxCall, in inbox: CallInbox) async {
+  nonisolated(nonsending) func park(with call: any InboxCall, in inbox: CallInbox) async {
     arrival = (call, inbox)
     await enter()
   }
@@ -61,8 +63,11 @@ package actor WaitingTask: SerialExecutor {
   /// The compiler would remove the hop to an actor that does nothing.
   @inline(never) private func enter() { _ = steps.load(ordering: .acquiring) }
 
-  package nonisolated var unownedExecutor: UnownedSerialExecutor { UnownedSerialExecutor(ordinary: self) }
+  @usableFromInline package nonisolated var unownedExecutor: UnownedSerialExecutor {
+    UnownedSerialExecutor(ordinary: self)
+  }
 
+  @usableFromInline
   package nonisolated func enqueue(_ job: consuming ExecutorJob) {
     self.job = UnownedJob(job)
     // Once the task waits, another thread may run it to its end. The call keeps this actor alive until then.
@@ -104,10 +109,11 @@ package actor WaitingTask: SerialExecutor {
     if let job { globalConcurrentExecutor.enqueue(job) } else { continuation?.resume() }
   }
 
-  /// Ends the call of a parked task as answered. Returns the task, which the caller must run; nil if it had ended already.
-  nonisolated func endParked() -> UnownedJob? {
+  /// Ends the call as answered, unless it has ended already. If the task is parked, the caller gets it, and must run it.
+  nonisolated func endInGroup() -> UnownedJob? {
     guard !Step.ended.isIn(take(.ended)) else { return nil }
     ending = .answered
+    continuation?.resume()
     return job
   }
 }

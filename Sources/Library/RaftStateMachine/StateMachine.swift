@@ -107,7 +107,7 @@ public protocol StoredStateMachine: StateMachine {
 public struct ApplyContext: Hashable, Sendable {
   /// A number that increases with every command and is the same on every replica. Use it to identify what the
   /// command creates.
-  public let revision: UInt64
+  public package(set) var revision: UInt64
   /// The time in milliseconds since 1970, from the clock of the leader that proposed the command. It never
   /// decreases from one command to the next.
   ///

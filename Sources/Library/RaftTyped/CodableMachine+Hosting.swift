@@ -11,31 +11,55 @@ extension CodableMachine: HostedStateMachine {
 
   // MARK: - Commands
 
-  package mutating func apply(_ command: ByteReader, at context: ApplyContext, keepsOutcome: Bool)
-    throws(MalformedBytes) -> AnyOutcome?
-  {
-    if let runner = runners.runner(of: command), !runner.isOfLibrary {
-      var (ending, fault): (CommandRunner.Ending?, MalformedBytes?)
-      let refusal = runCommand(at: context) { state in
-        do throws(MalformedBytes) {
-          ending = try runner.apply(runner.coder, command, state, context, keepsOutcome)
-        } catch {
-          fault = error
-        }
-        return ending?.hasThrown ?? true
+  package mutating func apply(_ run: inout CommandRun, next: CommandRun.Next) throws(MalformedBytes) {
+    while true {
+      let start = run.range.lowerBound
+      if let runner = runners.runner(of: run.command), !runner.isOfLibrary {
+        let hasMore =
+          tables.slots.isEmpty
+          ? withUnsafeMutablePointer(to: &state) { runner.apply(runner.coder, &run, $0, next) }
+          : applyOnTables(&run, by: runner, next: next)
+        guard hasMore else { return }
+        guard run.range.lowerBound == start else { continue }
       }
-      if let fault { throw fault }
-      if let refusal { return boxedOutcome(for: refusal) }
-      if let ending { return ending.outcome }
+      guard next(&run, try applyDecoded(run.command, at: run.context)) else { return }
     }
-    return try apply(decoded: decode(command), at: context)
+  }
+
+  /// Does what a runner does, but lets tables and outboxes keep or undo the changes of each command.
+  private mutating func applyOnTables(
+    _ run: inout CommandRun, by runner: CommandRunner, next: CommandRun.Next
+  )
+    -> Bool
+  {
+    while true {
+      var (outcome, isUnread) = (AnyOutcome?.none, false)
+      let refusal = runCommand(at: run.context) { state in
+        isUnread = runner.apply(runner.coder, &run, state) { _, own in
+          outcome = own
+          return false
+        }
+        return isUnread ? nil : run.hasThrown
+      }
+      guard !isUnread else { return true }
+      if let refusal { outcome = boxedOutcome(for: refusal) }
+      guard next(&run, outcome) else { return false }
+      guard runner.coder.isNamed(in: run.entry, run.range) else { return true }
+    }
   }
 
   // Rare steps aren't inlined. Otherwise, every command would ask the runtime for the types that they use.
 
   @inline(never)
-  private func boxedOutcome(for refusal: OutboxFullError) -> AnyOutcome {
+  private mutating func boxedOutcome(for refusal: OutboxFullError) -> AnyOutcome {
     BoxedOutcome(outcome(for: refusal))
+  }
+
+  @inline(never)
+  private mutating func applyDecoded(_ command: ByteReader, at context: ApplyContext) throws(MalformedBytes)
+    -> AnyOutcome
+  {
+    try apply(decoded: decode(command), at: context)
   }
 
   @inline(never)

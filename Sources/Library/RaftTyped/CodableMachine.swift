@@ -114,10 +114,10 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   /// Lets a command of the program change the state, and then keeps or undoes what it did to tables and outboxes.
   ///
-  /// - Parameter command: Gets the address of the state, and returns whether it has thrown.
+  /// - Parameter command: Gets the address of the state, and returns whether it has thrown; nil if it hasn't run.
   /// - Returns: The error of a full outbox that has refused the command.
   @inline(__always)
-  mutating func runCommand(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool)
+  mutating func runCommand(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool?)
     -> OutboxFullError?
   {
     if tables.slots.isEmpty {
@@ -130,13 +130,17 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     return nil
   }
 
-  /// Does the same without looking at outboxes, and returns whether the command has thrown.
-  mutating func runOnTables(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool) -> Bool {
+  /// Does the same without looking at outboxes, and returns what the command has returned.
+  mutating func runOnTables(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool?) -> Bool?
+  {
     database?.access.setInUse(true)
     defer { database?.access.setInUse(false) }
     return withUnsafeMutablePointer(to: &state) { state in
       tables.beginCommand(in: state)
-      let hasThrown = command(state)
+      guard let hasThrown = command(state) else {
+        tables.cancelCommand()
+        return nil
+      }
       tables.endCommand(in: state, version: context.machineVersion, hasThrown: hasThrown)
       database?.measureChanges(in: state)
       return hasThrown

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 import Synchronization
 
 /// Encodes and decodes one type of command, in the bytes of ``CodableMachine/Command``. It leaves a command of another build,
@@ -27,19 +28,39 @@ package final class CommandCoder: Sendable {
     var writer = ByteWriter()
     if let name { writer.enter(name) }
     (commandType, self.name, heading) = (type, name, writer.bytes)
-    layout = hasPlainFields ? PlainLayout(of: type) : nil
+    layout = hasPlainFields ? PlainLayout(of: type, after: writer.bytes) : nil
   }
 
-  /// Returns whether a command has the name of this type.
+  deinit { layout?.deallocate() }
+
+  /// Returns whether the command at a place of an entry has the name of this type.
   @inline(__always)
-  func isNamed(in command: UnsafeRawBufferPointer) -> Bool {
-    var scanner = CodedValueScanner(bytes: command, origin: 0, offset: 0)
-    return heading.withUnsafeBytes { scanner.skip($0) }
+  func isNamed(in entry: Bytes, _ range: Range<Int>) -> Bool {
+    guard !heading.isEmpty else { return true }
+    return range.count >= heading.count
+      && entry.withUnsafeBytes { entry in
+        entry.baseAddress.map { memcmp($0 + range.lowerBound, heading, heading.count) == 0 } ?? false
+      }
   }
 
   // MARK: - Encoding
 
-  /// Appends a command of this type. Returns false, and appends nothing, unless its bytes can be decoded again.
+  /// Returns the bytes of a command of this type; nil unless they can be decoded again.
+  @inlinable @inline(__always)
+  package func encoded<Command>(_ command: Command) -> Bytes? {
+    withUnsafePointer(to: command) { encoded(at: $0) }
+  }
+
+  @usableFromInline
+  func encoded(at value: UnsafeRawPointer) -> Bytes? {
+    guard let layout else {
+      var writer = ByteWriter(capacity: 64)
+      return encode(commandType, at: value, into: &writer) ? writer.bytes : nil
+    }
+    return isTrusted(at: value) ? layout.bytes(of: value) : nil
+  }
+
+  /// Appends those bytes. Returns false, and appends nothing, if there are none.
   @inlinable @inline(__always)
   package func encode<Command>(_ command: Command, into writer: inout ByteWriter) -> Bool {
     withUnsafePointer(to: command) { encode(at: $0, into: &writer) }
@@ -47,89 +68,119 @@ package final class CommandCoder: Sendable {
 
   @usableFromInline
   func encode(at value: UnsafeRawPointer, into writer: inout ByteWriter) -> Bool {
-    guard layout != nil else { return encode(commandType, at: value, into: &writer) }
-    if isChecked.load(ordering: .relaxed), !isPlain(commandType, at: value) { return false }
-    layout?.write(value, after: heading, into: &writer)
+    guard let layout else { return encode(commandType, at: value, into: &writer) }
+    guard isTrusted(at: value) else { return false }
+    layout.write(value, into: &writer)
     return true
   }
 
+  @inline(never)
   private func encode<Command: Codable>(
     _ type: Command.Type, at value: UnsafeRawPointer, into writer: inout ByteWriter
   ) -> Bool {
     let (coders, start) = (proposing.take(), writer.count)
+    writer.writeRaw(heading)
+    let isWritten =
+      (try? coders.encoder.write(value.assumingMemoryBound(to: type).pointee, named: name, into: &writer))
+      != nil
+    let isReadable =
+      isWritten
+      && (canDecode(type, from: writer.bytes, start..<writer.count, with: coders)
+        || canFill(type, from: writer.bytes, start..<writer.count))
+    if isWritten { proposing.put(coders, afterBytes: writer.count - start) }
+    if !isReadable { writer.bytes.removeLast(writer.count - start) }
+    return isReadable
+  }
+
+  /// Returns whether the general decoder reads a command, whose `encode(to:)` may have left out a field.
+  @inline(never)
+  private func canFill<Command: Decodable>(_ type: Command.Type, from entry: Bytes, _ range: Range<Int>)
+    -> Bool
+  {
+    var reader = ByteReader(entry, in: range.lowerBound + heading.count..<range.upperBound)
+    var attempt: SharedDecodingState?
+    let depth = CodableValueCodec.callDepthMax - (name == nil ? 0 : 1)
     do {
-      try coders.encoder.write(value.assumingMemoryBound(to: type).pointee, named: name, into: &writer)
+      _ = try CodableValueCodec.read(type, from: &reader, depth: depth, in: &attempt)
+      return true
     } catch {
       return false
     }
-    proposing.put(coders, afterBytes: writer.count - start)
-    if canDecode(ByteReader(writer.bytes, in: start..<writer.count)) { return true }
-    writer.bytes.removeLast(writer.count - start)
-    return false
   }
 
   // MARK: - Decoding
 
-  /// Returns a command that ``isNamed(in:)`` this type; nil if this coder can't read it.
-  ///
-  /// - Throws: `MalformedBytes` if a check finds that the type's fields aren't plain.
+  /// Returns the command at a place of an entry; nil if it has another type, or this coder can't read it.
   @inlinable @inline(__always)
-  func decode<Command>(_ command: ByteReader, as type: Command.Type) throws(MalformedBytes) -> Command? {
-    var isWrong = false
-    let value = withUnsafeTemporaryAllocation(of: Command.self, capacity: 1) { memory -> Command? in
-      guard let place = memory.baseAddress, decode(command, into: place, isWrong: &isWrong) else {
-        return nil
-      }
+  func decode<Command>(_ entry: Bytes, _ range: Range<Int>, as type: Command.Type) -> Command? {
+    withUnsafeTemporaryAllocation(of: Command.self, capacity: 1) { memory in
+      guard let place = memory.baseAddress, decode(entry, range, into: place) else { return nil }
       return place.move()
     }
-    if isWrong { throw MalformedBytes(mismatch, offset: command.offset) }
-    return value
+  }
+
+  /// Does the same, but throws if a check finds that the type's fields aren't plain.
+  @inlinable
+  func decodeChecked<Command>(_ command: ByteReader, as type: Command.Type) throws(MalformedBytes) -> Command?
+  {
+    if let value = decode(command.array, command.range, as: type) { return value }
+    try expectNoLayout(for: command)
+    return nil
   }
 
   @usableFromInline
-  func decode(_ command: ByteReader, into place: UnsafeMutableRawPointer, isWrong: inout Bool) -> Bool {
-    guard readPlain(command, into: place) else {
-      return decode(commandType, from: command, applying, into: place)
+  func decode(_ entry: Bytes, _ range: Range<Int>, into place: UnsafeMutableRawPointer) -> Bool {
+    guard let layout, layout.read(entry, range, into: place) else {
+      return decodeCoded(entry, range, into: place)
     }
-    guard isChecked.load(ordering: .relaxed), !isPlain(commandType, at: place) else { return true }
-    layout?.release(of: place)
-    isWrong = true
+    guard !isTrusted(at: place) else { return true }
+    layout.release(of: place)
     return false
   }
 
-  /// Returns whether this coder can read such a command.
-  func canDecode(_ command: ByteReader) -> Bool { canDecode(commandType, from: command) }
+  @inline(never)
+  private func decodeCoded(_ entry: Bytes, _ range: Range<Int>, into place: UnsafeMutableRawPointer) -> Bool {
+    guard isNamed(in: entry, range) else { return false }
+    let coders = applying.take()
+    defer { applying.put(coders, afterBytes: 0) }
+    return decode(commandType, from: entry, range, with: coders, into: place)
+  }
 
-  private func canDecode<Command: Decodable>(_ type: Command.Type, from command: ByteReader) -> Bool {
-    withUnsafeTemporaryAllocation(of: type, capacity: 1) { memory in
-      guard let place = memory.baseAddress,
-        readPlain(command, into: place) || decode(type, from: command, proposing, into: place)
-      else { return false }
-      place.deinitialize(count: 1)
+  /// Throws if the layout reads a command that this coder has refused.
+  @usableFromInline
+  func expectNoLayout(for command: ByteReader) throws(MalformedBytes) {
+    guard let layout, layout.withValue(in: command.array, command.range, { _ in true }) else { return }
+    throw MalformedBytes(mismatch, offset: command.offset)
+  }
+
+  /// Returns whether this coder can read a command that has its name.
+  func canDecode(_ command: ByteReader) -> Bool {
+    if layout?.withValue(in: command.array, command.range, { _ in true }) == true { return true }
+    let coders = proposing.take()
+    defer { proposing.put(coders, afterBytes: 0) }
+    return canDecode(commandType, from: command.array, command.range, with: coders)
+  }
+
+  private func canDecode<Command: Decodable>(
+    _ type: Command.Type, from entry: Bytes, _ range: Range<Int>, with coders: ReusedCoders
+  ) -> Bool {
+    do {
+      _ = try coders.decoder.decode(
+        type, from: entry, range.lowerBound + heading.count..<range.upperBound, named: name)
       return true
+    } catch {
+      return false
     }
   }
 
   @inline(__always)
-  private func readPlain(_ command: ByteReader, into place: UnsafeMutableRawPointer) -> Bool {
-    command.withRest { layout?.read(UnsafeRawBufferPointer(rebasing: $0[heading.count...]), into: place) }
-      ?? false
-  }
-
   private func decode<Command: Decodable>(
-    _ type: Command.Type, from command: ByteReader, _ slot: borrowing ReusedCoderSlot,
+    _ type: Command.Type, from entry: Bytes, _ range: Range<Int>, with coders: ReusedCoders,
     into place: UnsafeMutableRawPointer
   ) -> Bool {
-    var reader = ByteReader(
-      command.array, in: command.offset + heading.count..<command.offset + command.remaining)
-    let depth = CodableValueCodec.callDepthMax - (name == nil ? 0 : 1)
-    guard let fields = try? CodedBytes(from: &reader, depth: depth), reader.remaining == 0 else {
-      return false
-    }
-    let coders = slot.take()
-    defer { slot.put(coders, afterBytes: 0) }
     do {
-      place.initializeMemory(as: type, to: try coders.decoder.decode(type, from: fields, named: name))
+      let fields = range.lowerBound &+ heading.count..<range.upperBound
+      place.initializeMemory(as: type, to: try coders.decoder.decode(type, from: entry, fields, named: name))
       return true
     } catch {
       return false
@@ -139,46 +190,42 @@ package final class CommandCoder: Sendable {
   // MARK: - Checking the layout
 
   /// The reason why the type must not be coded by its layout; nil if samples show none.
-  var fault: String? { layout.flatMap { arePlain($0.samples, of: commandType, $0) ? nil : mismatch } }
+  var fault: String? {
+    guard let layout else { return nil }
+    let arePlain = layout.samples.allSatisfy { sample in
+      layout.withValue(in: sample, 0..<sample.count) { isPlain(commandType, at: $0) }
+    }
+    return arePlain ? nil : mismatch
+  }
 
-  @usableFromInline
-  var mismatch: String {
+  private var mismatch: String {
     "\(commandType) has hasPlainFields, but its Codable conformance isn't the one that the compiler makes: it has CodingKeys, a constant "
       + "with a value, or its own init(from:) or encode(to:). Remove hasPlainFields"
   }
 
-  private func arePlain<Command: Codable>(_ samples: [Bytes], of type: Command.Type, _ layout: PlainLayout)
-    -> Bool
-  {
-    let place = UnsafeMutablePointer<Command>.allocate(capacity: 1)
-    defer { place.deallocate() }
-    return samples.allSatisfy { sample in
-      guard sample.withUnsafeBytes({ layout.read($0, into: place) }) else { return false }
-      defer { place.deinitialize(count: 1) }
-      return isPlain(type, at: place)
-    }
+  /// Returns whether the layout may code a value.
+  @inline(__always)
+  private func isTrusted(at value: UnsafeRawPointer) -> Bool {
+    !isChecked.load(ordering: .relaxed) || isPlain(commandType, at: value)
   }
 
   /// Returns whether `Codable` writes a value as the layout does, and reads those bytes as the same value.
   @inline(never)
   private func isPlain<Command: Codable>(_ type: Command.Type, at value: UnsafeRawPointer) -> Bool {
-    var (plain, coded, again) = (ByteWriter(), ByteWriter(), ByteWriter())
-    layout?.write(value, after: [], into: &plain)
+    guard let plain = layout?.bytes(of: value) else { return false }
+    var coded = ByteWriter()
     do {
       try CodableByteEncoder.write(value.assumingMemoryBound(to: type).pointee, into: &coded)
-      let decoded = try CodedBytes(plain.bytes).decode(type)
-      withUnsafePointer(to: decoded) { layout?.write($0, after: [], into: &again) }
+      let decoded = try CodedBytes(Bytes(plain[heading.count...])).decode(type)
+      return heading + coded.bytes == plain
+        && withUnsafePointer(to: decoded) { layout?.bytes(of: $0) } == plain
     } catch {
       return false
     }
-    return coded.bytes == plain.bytes && again.bytes == plain.bytes
   }
 }
 
 extension ByteReader {
-  /// Lends the remaining bytes.
-  @inline(__always)
-  func withRest<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value {
-    array.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[offset..<offset &+ remaining])) }
-  }
+  /// The place of the remaining bytes.
+  @inlinable var range: Range<Int> { offset..<offset + remaining }
 }

@@ -5,14 +5,11 @@ import Synchronization
 /// them needs no generics.
 @_documentation(visibility: package)
 public final class CommandRunner: Sendable {
-  /// The end of a command that has run.
-  @usableFromInline typealias Ending = (outcome: AnyOutcome?, hasThrown: Bool)
-
-  // Both return nil if the coder can't read the command.
+  /// Applies the commands of a run to the state at an address. Returns true if it stops at one that the coder can't read, and false
+  /// at the end of the run.
   @usableFromInline typealias Apply =
-    @Sendable (
-      CommandCoder, ByteReader, _ state: UnsafeMutableRawPointer, ApplyContext, _ keepsOutcome: Bool
-    ) throws(MalformedBytes) -> Ending?
+    @Sendable (CommandCoder, inout CommandRun, _ state: UnsafeMutableRawPointer, CommandRun.Next) -> Bool
+  /// Returns nil if the coder can't read the command.
   @usableFromInline typealias Decode =
     @Sendable (CommandCoder, ByteReader) throws(MalformedBytes) -> AnyCommand?
 
@@ -41,7 +38,7 @@ package struct CommandRunners: Sendable {
   /// Returns the runner with the name of a command.
   @inline(__always)
   func runner(of command: ByteReader) -> CommandRunner? {
-    command.withRest { bytes in all.first { $0.coder.isNamed(in: bytes) } }
+    all.first { $0.coder.isNamed(in: command.array, command.range) }
   }
 
   /// Returns the coder of a type of command.
@@ -62,13 +59,16 @@ extension CodableStateMachine {
   @inlinable
   public static func makeRunners() -> [CommandRunner] {
     let coder = CommandCoder(Command.self, named: nil, hasPlainFields: false)
-    let runner = CommandRunner(coder, isOfLibrary: false) {
-      coder, bytes, state, context, keepsOutcome throws(MalformedBytes) in
-      guard let command = try coder.decode(bytes, as: Command.self) else { return nil }
-      let outcome = state.assumingMemoryBound(to: Self.self).pointee.apply(command, at: context)
-      return (keepsOutcome ? BoxedOutcome(CodableMachine<Self>.Outcome(outcome)) : nil, false)
+    let runner = CommandRunner(coder, isOfLibrary: false) { coder, run, state, next in
+      while let command = coder.decode(run.entry, run.range, as: Command.self) {
+        let outcome = state.assumingMemoryBound(to: Self.self).pointee.apply(command, at: run.context)
+        guard next(&run, run.keepsOutcomes ? BoxedOutcome(CodableMachine<Self>.Outcome(outcome)) : nil) else {
+          return false
+        }
+      }
+      return true
     } decode: { coder, bytes throws(MalformedBytes) in
-      try coder.decode(bytes, as: Command.self).map { BoxedCommand(CodableMachine<Self>.Command($0)) }
+      try coder.decodeChecked(bytes, as: Command.self).map { BoxedCommand(CodableMachine<Self>.Command($0)) }
     }
     return [runner]
   }
@@ -87,15 +87,19 @@ extension TypedCommand {
   @inlinable
   public static func makeRunner(isOfLibrary: Bool) -> CommandRunner {
     let coder = CommandCoder(Self.self, named: name, hasPlainFields: hasPlainFields)
-    return CommandRunner(coder, isOfLibrary: isOfLibrary) {
-      coder, bytes, state, context, keepsOutcome throws(MalformedBytes) in
-      guard let command = try coder.decode(bytes, as: Self.self) else { return nil }
-      // The program may have given its machine an `apply` for all commands.
-      let reply = state.assumingMemoryBound(to: State.self).pointee.apply(
-        AnyTypedCommand(command), at: context)
-      return (keepsOutcome ? BoxedOutcome(CodableMachine<State>.Outcome(reply)) : nil, reply.isRefusal)
+    return CommandRunner(coder, isOfLibrary: isOfLibrary) { coder, run, state, next in
+      while let command = coder.decode(run.entry, run.range, as: Self.self) {
+        // The program may have given its machine an `apply` for all commands.
+        let reply = state.assumingMemoryBound(to: State.self).pointee.apply(
+          AnyTypedCommand(command), at: run.context)
+        run.hasThrown = reply.isRefusal
+        guard next(&run, run.keepsOutcomes ? BoxedOutcome(CodableMachine<State>.Outcome(reply)) : nil) else {
+          return false
+        }
+      }
+      return true
     } decode: { coder, bytes throws(MalformedBytes) in
-      try coder.decode(bytes, as: Self.self).map {
+      try coder.decodeChecked(bytes, as: Self.self).map {
         BoxedCommand(CodableMachine<State>.Command(AnyTypedCommand($0)))
       }
     }

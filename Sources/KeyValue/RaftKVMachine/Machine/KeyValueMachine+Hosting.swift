@@ -8,11 +8,11 @@ extension KeyValueMachine: HostedStateMachine {
   }
 
   // The default does the same, but in generic code.
-  package mutating func apply(_ command: ByteReader, at context: ApplyContext, keepsOutcome: Bool)
-    throws(MalformedBytes) -> AnyOutcome?
-  {
-    let outcome = apply(try KeyValueCommand(whole: command), at: context)
-    return keepsOutcome ? BoxedOutcome(outcome) : nil
+  package mutating func apply(_ run: inout CommandRun, next: CommandRun.Next) throws(MalformedBytes) {
+    while true {
+      let outcome = apply(try KeyValueCommand(whole: run.command), at: run.context)
+      guard next(&run, run.keepsOutcomes ? BoxedOutcome(outcome) : nil) else { return }
+    }
   }
 
   package mutating func resume(atLevel level: UInt8) {

@@ -58,7 +58,7 @@ struct AdmissionController: Sendable {
   /// Returns whether the node has room for one more request at all. A program's calls don't wait, so only this limits them.
   @inline(__always)
   mutating func accepts(besides requestCount: Int, writeBytes: Int = 0) -> Bool {
-    if requestCount < limits.requestCountMax, writeBytes < limits.writeBytesMax { return true }
+    if limits.hasRoom(besides: requestCount, writeBytes: writeBytes) { return true }
     statistics.countRejection(for: .writes)
     return false
   }

@@ -76,4 +76,10 @@ struct AdmissionLimits: Sendable {
   var reportTicks: Int { ticks(2_000) }
 
   func ticks(_ milliseconds: Int) -> Int { milliseconds / tickMilliseconds }
+
+  /// Returns whether there is room for one more request.
+  @inline(__always)
+  func hasRoom(besides requestCount: Int, writeBytes: Int) -> Bool {
+    requestCount < requestCountMax && writeBytes < writeBytesMax
+  }
 }

@@ -155,6 +155,32 @@ package struct WriteBatchReader: Sendable {
     return kind
   }
 
+  /// The next operation, if it is a command without a session or a key. Looking at it doesn't pass over it.
+  var plainCommand: ByteReader? {
+    mutating get {
+      guard source != nil, let range = Self.plainCommand(at: reader.offset, of: reader.array) else {
+        return nil
+      }
+      return ByteReader(reader.array, in: range)
+    }
+  }
+
+  /// Returns the place of such a command in the operation at an offset of a batch; nil if it is anything else.
+  @inline(__always)
+  static func plainCommand(at offset: Int, of entry: Bytes) -> Range<Int>? {
+    entry.withUnsafeBytes { bytes in
+      let start = offset &+ WriteBatchFormat.unstampedBytes
+      guard start <= bytes.count, bytes[start &- 1] == OperationKind.command.rawValue else { return nil }
+      let length =
+        Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))) &- 1
+      return length >= 0 && length <= bytes.count &- start
+        ? Range(uncheckedBounds: (start, start &+ length)) : nil
+    }
+  }
+
+  /// Passes over the operations before an offset.
+  mutating func skip(to offset: Int) { _ = try? reader.readSlice(offset - reader.offset) }
+
   /// Returns the next operation, or nil after the last one.
   package mutating func next() throws(MalformedBytes) -> DecodedWriteOperation? {
     guard source != nil else { return single.take() }

@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteArrayBuilder
+
 /// The writes of this node's clients on their way into the log, in the order of their arrival.
 ///
 /// Each write is encoded immediately, into the batch that will become an entry. A batch stays here until this
@@ -34,6 +36,30 @@ struct PendingClientWrites: Sendable {
     init(capacity: Int) {
       writer = ByteWriter(capacity: capacity)
       writer.beginBatch()
+    }
+
+    /// Adds writes of a group, with consecutive tickets.
+    ///
+    /// - Parameter size: The size of their operations.
+    mutating func append(
+      _ positions: Range<Int>, of group: borrowing WriteGroup, bytes size: Int, ticket: UInt64,
+      deadline: Deadline
+    ) {
+      var (end, ticket, added) = (writer.count, ticket, exchange(&operations, with: []))
+      group.commands.bytes.withUnsafeBytes { commands in
+        writer.bytes.append(upTo: size) { out in
+          for position in positions {
+            let command = UnsafeRawBufferPointer(rebasing: commands[group.range(at: position)])
+            out.append(littleEndian: UInt32(command.count + 1))
+            out.append(group.kind.rawValue)
+            out.append(raw: command)
+            end += WriteBatchFormat.unstampedBytes + command.count
+            added.append(Operation(ticket: ticket, deadline: deadline, end: end))
+            ticket &+= 1
+          }
+        }
+      }
+      (operations, firstDeadline) = (added, min(firstDeadline, deadline.ticks))
     }
   }
 
@@ -115,41 +141,48 @@ struct PendingClientWrites: Sendable {
       if batches[place].operations.isEmpty { batches.removeLast() }
       return fits ? .unreadable : .large(bytes[encoded])
     }
-    didAdd(start..<end, to: place, ticket: ticket, deadline: deadline)
+    batches[place].operations.append(.init(ticket: ticket, deadline: deadline, end: end))
+    batches[place].firstDeadline = min(batches[place].firstDeadline, deadline.ticks)
+    count += 1
+    bytes += end - start
+    // A large write gets its own batch.
+    if end - start > Self.batchBytesMax, batches[place].operations.count > 1 { split(place, from: start) }
     return .added
   }
 
-  /// Adds one of the operations of a ``WriteGroup``. It must fit into an entry.
+  /// Adds a write of a group, which must fit into an entry. The following ones go with it for as long as they fit into its batch and
+  /// meet a condition.
+  ///
+  /// - Parameter mayFollow: Gets the position of a write, and the number and the size of those that go before it.
+  /// - Returns: The position of the first write that it hasn't added.
   @inline(__always)
-  mutating func add(_ operation: Range<Int>, of group: Bytes, ticket: UInt64, deadline: Deadline) {
-    if !isLastOpen {
-      let rest = min(group.count - operation.lowerBound, Self.batchBytesMax + operation.count)
-      beginBatch(capacity: WriteBatchFormat.headerBytes + rest)
+  mutating func add(
+    _ group: borrowing WriteGroup, from first: Int, ticket: UInt64, deadline: Deadline,
+    while mayFollow: (_ position: Int, _ count: Int, _ bytes: Int) -> Bool
+  ) -> Int {
+    let isOpen = isLastOpen && group.range(at: first).count <= Self.batchBytesMax
+    let (start, known) =
+      isOpen
+      ? (batches[batches.count - 1].writer.count, batches[batches.count - 1].operations.count)
+      : (WriteBatchFormat.headerBytes, 0)
+    var (end, size) = (first + 1, group.range(at: first).count + WriteBatchFormat.unstampedBytes)
+    while end < group.writes.count, start + size < Self.batchBytesMax,
+      known + end - first < Self.batchOperationsMax,
+      case let next = group.range(at: end).count, next <= Self.batchBytesMax,
+      mayFollow(end, end - first, size)
+    {
+      (end, size) = (end + 1, size + next + WriteBatchFormat.unstampedBytes)
     }
-    let place = batches.count - 1
-    let start = batches[place].writer.count
-    group.withUnsafeBufferPointer {
-      batches[place].writer.bytes.append(contentsOf: UnsafeBufferPointer(rebasing: $0[operation]))
-    }
-    didAdd(start..<start + operation.count, to: place, ticket: ticket, deadline: deadline)
+    if !isOpen { beginBatch(capacity: start + size) }
+    batches[batches.count - 1].append(first..<end, of: group, bytes: size, ticket: ticket, deadline: deadline)
+    (count, bytes) = (count + end - first, bytes + size)
+    return end
   }
 
   private mutating func beginBatch(capacity: Int) {
     var batch = Batch(capacity: capacity)
     swap(&batch.operations, &spareOperations)
     batches.append(batch)
-  }
-
-  @inline(__always)
-  private mutating func didAdd(_ operation: Range<Int>, to place: Int, ticket: UInt64, deadline: Deadline) {
-    batches[place].operations.append(.init(ticket: ticket, deadline: deadline, end: operation.upperBound))
-    batches[place].firstDeadline = min(batches[place].firstDeadline, deadline.ticks)
-    count += 1
-    bytes += operation.count
-    // A large write gets its own batch.
-    if operation.count > Self.batchBytesMax, batches[place].operations.count > 1 {
-      split(place, from: operation.lowerBound)
-    }
   }
 
   /// Adds a part of a large command as a batch of its own.

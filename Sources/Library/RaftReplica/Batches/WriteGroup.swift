@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The commands of one call, as the operations of a batch. They are known to be readable, and get consecutive tickets.
+/// The commands of one call. They are known to be readable, and get consecutive tickets.
 struct WriteGroup: Sendable {
   struct Write {
     /// The offset at which its bytes end.
@@ -11,7 +11,7 @@ struct WriteGroup: Sendable {
   }
 
   let kind: OperationKind
-  private(set) var operations = ByteWriter()
+  private(set) var commands = ByteWriter()
   private(set) var writes: [Write] = []
 
   init(_ kind: OperationKind, capacity: Int) {
@@ -22,13 +22,18 @@ struct WriteGroup: Sendable {
   /// Adds the command that `encode` writes, unless that returns false.
   @inline(__always)
   mutating func add(level: UInt8, version: Int, _ encode: (inout ByteWriter) -> Bool) -> Bool {
-    var (start, isWritten) = (operations.count, false)
-    operations.writeOperation(kind, .none) { isWritten = encode(&$0) }
-    guard isWritten else {
-      operations.bytes.removeLast(operations.count - start)
+    let start = commands.count
+    guard encode(&commands) else {
+      commands.bytes.removeLast(commands.count - start)
       return false
     }
-    writes.append(Write(end: operations.count, level: level, version: version))
+    writes.append(Write(end: commands.count, level: level, version: version))
     return true
+  }
+
+  /// Returns the place of a command.
+  @inline(__always)
+  func range(at position: Int) -> Range<Int> {
+    (position == 0 ? 0 : writes[position - 1].end)..<writes[position].end
   }
 }

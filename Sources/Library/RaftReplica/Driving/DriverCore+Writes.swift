@@ -54,17 +54,29 @@ extension DriverCore {
       lastTicket + 1..<lastTicket + 1 + UInt64(group.writes.count), requestDeadline(in: milliseconds)
     )
     lastTicket = tickets.upperBound - 1
-    var (ticket, start) = (tickets.lowerBound, 0)
-    for write in group.writes {
-      defer { (ticket, start) = (ticket &+ 1, write.end) }
-      guard admits(ticket, level: write.level, version: write.version) else { continue }
-      if write.end - start - WriteBatchFormat.operationBytes <= options.commandBytesMax {
-        writes.add(start..<write.end, of: group.operations.bytes, ticket: ticket, deadline: deadline)
+    let (bytesMax, limits) = (options.commandBytesMax, admission.limits)
+    var position = 0
+    while position < group.writes.count {
+      let (first, ticket, range) = (
+        group.writes[position], tickets.lowerBound + UInt64(position), group.range(at: position)
+      )
+      guard admits(ticket, level: first.level, version: first.version) else {
+        position += 1
         continue
       }
-      let command = group.operations.bytes[start + WriteBatchFormat.unstampedBytes..<write.end]
-      let pieces = CommandChunks(command, isKeyed: group.kind.isKeyed)
-      submit(.init(ticket: ticket, stamp: .none, deadline: deadline, pieces: pieces), on: nil)
+      guard range.count - WriteBatchFormat.operationBytes <= bytesMax - WriteBatchFormat.unstampedBytes else {
+        let pieces = CommandChunks(group.commands.bytes[range], isKeyed: group.kind.isKeyed)
+        submit(.init(ticket: ticket, stamp: .none, deadline: deadline, pieces: pieces), on: nil)
+        position += 1
+        continue
+      }
+      // The writes that follow need no look of their own while they ask for no more than this one.
+      let (requests, bytes) = (requestCount, writes.bytes)
+      position = writes.add(group, from: position, ticket: ticket, deadline: deadline) { next, count, size in
+        group.writes[next].level <= first.level && group.writes[next].version <= first.version
+          && group.range(at: next).count <= bytesMax
+          && limits.hasRoom(besides: requests + count, writeBytes: bytes + size)
+      }
     }
     return tickets
   }

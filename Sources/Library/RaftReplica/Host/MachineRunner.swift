@@ -51,12 +51,15 @@ final class MachineRunner {
     // Right after a slow command, each quick one ends its slice. Otherwise, its reply would also wait for the next slow one.
     let end = begin < running.singleCommandsUntil ? begin : begin + StateMachineActivity.sliceMilliseconds
     let isExact = loop.world != nil || end == begin
-    var (tick, isOverdue) = (0 as UInt64, false)
+    var (tick, isOverdue) = (-1, false)
     use {
       running.job.run {
         // The exact clock takes as long as a small command, so it is read only when the coarse one has moved.
-        let now = isExact ? 0 : SystemClock.nanoseconds(SystemClock.coarse)
-        if isExact || exchange(&tick, with: now) != now { isOverdue = loop.milliseconds >= end }
+        var now = timespec()
+        if !isExact { clock_gettime(SystemClock.coarse, &now) }
+        if isExact || exchange(&tick, with: now.tv_nsec) != now.tv_nsec {
+          isOverdue = loop.milliseconds >= end
+        }
         return isOverdue
       }
     }

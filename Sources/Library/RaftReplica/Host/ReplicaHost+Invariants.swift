@@ -11,9 +11,12 @@ extension ReplicaHost {
     assert(context.running === running && context.identity == identity, "the parts see the current node")
     assert(!diskTasks.isBusy || disk.isDetached, "a store on the loop ends its tasks at once")
     assert(measurements.metrics.pendingWrites >= 0, "each write ends once")
-    assert(measurements.metrics.pendingWrites == 0 || !writers.isEmpty, "a pending write has a caller")
+    assert(
+      measurements.metrics.pendingWrites == 0 || !writers.isEmpty || !groups.isEmpty,
+      "a pending write has a caller")
     guard let running else {
-      return assert(writers.isEmpty && !reads.hasCallers, "every request ends with its driver")
+      return assert(
+        writers.isEmpty && groups.isEmpty && !reads.hasCallers, "every request ends with its driver")
     }
     assert(!isStopped, "a stopped replica has no driver")
     assert(driverFactory.applier == nil, "only the driver has the applier")

@@ -138,7 +138,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return nil
     }
     let isOld = batch?.source == nil
-    let next = isOld ? Revision(underway.index.rawValue) : nextRevision(at: time)
+    let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time, timeOffset)
     witness?.willRun(in: underway, as: next)
     let effect =
       if operation.kind == .command {
@@ -153,11 +153,26 @@ package struct Applier<Machine: StateMachine>: Sendable {
     return (operation.stamp, effect)
   }
 
-  /// Returns the revision of the next command. Counter-example to ignoring the offset: a cluster that began in 1970
-  /// counts from 1 for ever, so its restored backup repeats revisions.
+  /// Applies the next commands for as long as they need nothing but the machine. Returns whether the job is overdue.
+  mutating func applyPlain(for work: inout ApplyBatch, keepsOutcomes: Bool, until isOverdue: () -> Bool)
+    throws(MalformedBytes) -> Bool
+  {
+    guard witness == nil, case .none = record, let command = batch?.plainCommand,
+      case let first = revision.next(at: time, timeOffset), !isChecked(first, isKeyed: false)
+    else { return false }
+    var run = CommandRun(command, at: beginCommand(as: first, isPrivate: true), keepsOutcomes: keepsOutcomes)
+    var commands = PlainCommands(
+      run, at: position, running: running, replayCheck: replayCheck, marksContinuations: !traits.isOfProgram)
+    defer { (position, revision) = (commands.position, commands.revision) }
+    try commands.apply(&run, to: &hosted, for: &work, until: isOverdue)
+    batch?.skip(to: commands.offset)
+    return commands.isOverdue
+  }
+
+  /// Returns the revision of the next command.
   @inline(__always)
   package func nextRevision(at time: UInt64) -> Revision {
-    revision.next(at: time &+ UInt64(max(timeOffset.milliseconds, 0)))
+    revision.next(at: time, timeOffset)
   }
 
   /// Ends the current entry without its remaining operations. Only a restore to a moment may do so.
@@ -252,7 +267,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
       let encoded = outcome.encoded()
       // Otherwise, a retry would be refused too, although the outbox has room by then.
       if !hosted.invitesRetry(outcome) { idempotency.remember(encoded, for: stamp, at: time, in: state) }
-      if isChecked(isKeyed: true) { checkReplay(of: reader, decoded: large, outcome, keyedAs: encoded) }
+      if isChecked(revision, isKeyed: true) {
+        checkReplay(of: reader, decoded: large, outcome, keyedAs: encoded)
+      }
     }
     return effect
   }
@@ -290,18 +307,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case .answer(let outcome): return .repeated(outcome)
     case .execute: break
     }
-    revision = next
     running?.begin(position, as: next.number)
     let isObserved = if case .some = record { true } else { false }
-    var context = ApplyContext(revision: revision.number, time: time, level: level)
-    context.isOfFirstFormat = batch?.source == nil
-    context.machineVersion = Int(version)
-    context.timeOffset = timeOffset
-    if hasQueues { context.origin = batch?.fingerprint(in: underway.term) ?? 0 }
-    context.isOutcomePrivate = !traits.isOfProgram && !isKeyed && !isObserved && stamp.session == 0
-    context.continuesEntry = !traits.isOfProgram && hasRunCommand
-    hasRunCommand = true
-    let isChecked = !isKeyed && isChecked(isKeyed: false)
+    let context = beginCommand(as: next, isPrivate: !isKeyed && !isObserved && stamp.session == 0)
+    let isChecked = !isKeyed && isChecked(revision, isKeyed: false)
     let outcome =
       if decoded != nil || witness != nil || isObserved {
         try runDecoded(decoded, or: encoded, of: stamp, at: context)
@@ -314,6 +323,23 @@ package struct Applier<Machine: StateMachine>: Sendable {
       sessions.limitOutcomes(at: level, isOfProgram: traits.isOfProgram)
     }
     return .outcome(outcome)
+  }
+
+  /// Gives the next command its revision, and returns its context.
+  ///
+  /// - Parameter isPrivate: Whether no observer, session or key gets its outcome.
+  @inline(__always)
+  private mutating func beginCommand(as next: Revision, isPrivate: Bool) -> ApplyContext {
+    revision = next
+    var context = ApplyContext(revision: next.number, time: time, level: level)
+    context.isOfFirstFormat = batch?.source == nil
+    context.machineVersion = Int(version)
+    context.timeOffset = timeOffset
+    if hasQueues { context.origin = batch?.fingerprint(in: underway.term) ?? 0 }
+    context.isOutcomePrivate = !traits.isOfProgram && isPrivate
+    context.continuesEntry = !traits.isOfProgram && hasRunCommand
+    hasRunCommand = true
+    return context
   }
 
   // The steps that need the machine's types aren't inlined. Otherwise, every command would ask the runtime for them.
@@ -333,9 +359,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     return outcome
   }
 
-  /// Returns whether the ``replayCheck`` needs the outcome of the current command.
+  /// Returns whether the ``replayCheck`` needs the outcome of a command of the current entry. It mutates, because Swift
+  /// would otherwise copy the applier.
   @inline(__always)
-  private func isChecked(isKeyed: Bool) -> Bool {
+  private mutating func isChecked(_ revision: Revision, isKeyed: Bool) -> Bool {
     replayCheck?.needsOutcome(in: underway, revision: revision.number, at: time, isKeyed: isKeyed) ?? false
   }
 

@@ -92,14 +92,16 @@ extension Applier {
   {
     guard !isBetweenEntries else { return true }
     let isOwn = origin == work.node
-    while let (_, effect) = try next(knowing: work.known, keepsOutcome: isOwn) {
+    // A transaction holds whole entries, and ends with its job, so that no query or reply meets an open one.
+    let mayPause = !traits.hasOwnFiles
+    while true {
+      if try applyPlain(for: &work, keepsOutcomes: isOwn, until: { mayPause && isOverdue() }) { return false }
+      guard let (_, effect) = try next(knowing: work.known, keepsOutcome: isOwn) else { return true }
       if isOwn { work.effects.append((work.begunCount - 1, revision.number, effect)) }
       // The entry stays incomplete, so nothing stores or commits it.
       if let check = work.replayCheck, check.difference != nil { return false }
-      // A transaction holds whole entries, and ends with its job, so that no query or reply meets an open one.
-      if isOverdue(), !traits.hasOwnFiles { return false }
+      if mayPause, isOverdue() { return false }
     }
-    return true
   }
 }
 

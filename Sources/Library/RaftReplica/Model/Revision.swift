@@ -25,6 +25,12 @@ package struct Revision: Hashable, Sendable {
   /// The latest time of the log at which it can have been assigned.
   package var time: UInt64 { Self.beginning + number / Self.share }
 
+  /// Returns the next identifier in a cluster whose time may have been corrected. Counter-example to ignoring the offset: a cluster
+  /// that began in 1970 counts from 1 for ever, so its restored backup repeats revisions.
+  func next(at time: UInt64, _ offset: LogToWallClockOffset) -> Revision {
+    next(at: time &+ UInt64(max(offset.milliseconds, 0)))
+  }
+
   /// Returns the next identifier, assigned at `time`.
   func next(at time: UInt64) -> Revision {
     let passed = Self.milliseconds(until: time)

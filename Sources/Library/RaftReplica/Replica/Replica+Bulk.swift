@@ -67,12 +67,12 @@ extension Replica {
       let answers = await writeGroup(from: rest, isKeyed: key != nil, timeout: timeout) { position, call in
         let command = wrap(commands[position])
         if let reason = obstacle(to: command) { return call.add(refusal: .replica(.notExecuted(reason))) }
-        add(
-          at: position, key: key, level: Machine.level(of: command), version: Machine.version(of: command),
-          to: call
-        ) {
-          coder?.encode(commands[position], into: &$0) ?? encode(command, into: &$0)
+        let (level, version) = (Machine.level(of: command), Machine.version(of: command))
+        func encode(into writer: inout ByteWriter) -> Bool {
+          coder?.encode(commands[position], into: &writer) ?? self.encode(command, into: &writer)
         }
+        guard let key else { return call.add(level: level, version: version, encode) }
+        add(at: position, key: key, level: level, version: version, to: call, encode)
       }
       for answer in answers {
         if case .failure(.replica(.notExecuted(.notSupportedYet))) = answer,
@@ -136,13 +136,12 @@ extension Replica {
     return canDecode(ByteReader(writer.bytes, in: start..<writer.count))
   }
 
-  /// Adds the command that `encode` writes to a call, with a key of its own if the call has one.
+  /// Adds the command that `encode` writes to a call, with a key that is made from the call's.
   @usableFromInline
   func add(
-    at position: Int, key: String?, level: UInt8, version: Int, to call: BulkWriteCall,
+    at position: Int, key: String, level: UInt8, version: Int, to call: BulkWriteCall,
     _ encode: (inout ByteWriter) -> Bool
   ) {
-    guard let key else { return call.add(level: level, version: version, encode) }
     var writer = ByteWriter(capacity: 64)
     guard encode(&writer) else { return call.add(refusal: .notExecuted(.unreadable)) }
     do {

@@ -25,7 +25,7 @@ extension Replica {
   ///
   /// - Parameter isReadable: Whether its bytes need no trial decoding.
   @inlinable @inline(__always)
-  func propose(
+  nonisolated(nonsending) func propose(
     checked command: Machine.Command, as bytes: Bytes, isReadable: Bool, key: String?, timeout: Duration?
   ) async throws
     -> Machine.Outcome

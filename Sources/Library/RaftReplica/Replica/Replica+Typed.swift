@@ -21,10 +21,9 @@ extension Replica {
     let wrapped = Machine.Command(AnyTypedCommand(command))
     try Machine.validate(wrapped)
     if let rejection = rejection(of: wrapped) { throw rejection }
-    var writer = ByteWriter(capacity: 64)
-    guard coder.encode(command, into: &writer) else { throw ReplicaError.notExecuted(.unreadable) }
+    guard let bytes = coder.encoded(command) else { throw ReplicaError.notExecuted(.unreadable) }
     let outcome = try await propose(
-      checked: wrapped, as: writer.bytes, isReadable: true, key: idempotencyKey, timeout: timeout)
+      checked: wrapped, as: bytes, isReadable: true, key: idempotencyKey, timeout: timeout)
     return try outcome.value.reply(to: Command.self)
   }
 }

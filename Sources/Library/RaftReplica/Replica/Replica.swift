@@ -25,7 +25,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// The event loop on which this replica runs.
   public let loop: EventLoop
   let host: ReplicaHost
-  let inbox: CallInbox
+  @usableFromInline let inbox: CallInbox
   /// The coders of the commands; nil unless the machine is a ``TypedStateMachine``.
   private let runners: CommandRunners?
   let access: TypedMachineAdapter<Machine>
@@ -316,25 +316,31 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// Proposes an encoded operation, and waits for its end.
   ///
   /// - Parameter isReadable: Whether its command needs no trial decoding.
-  @usableFromInline
-  func write(
+  @inlinable @inline(__always)
+  nonisolated(nonsending) func write(
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes, isReadable: Bool = false,
-    level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?, isRetry: Bool = false
-  ) async -> Result<WriteResult<AnyOutcome>, WriteFailure> {
+    level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?
+  ) async -> WriteCall.Answer {
     let call = SingleWriteCall(
       kind, stamp, operation, isReadable: isReadable, level: level, version: version, within: milliseconds)
-    let ending = await inbox.run(call)
-    guard ending == .answered else { return .failure(ending.failure) }
-    guard case .failure(let failure) = call.answer, !isRetry else { return call.answer }
-    var rest = milliseconds
+    let answer = call.answer(after: await inbox.run(call))
+    guard case .failure(let failure) = answer else { return answer }
+    return await retry(call, after: failure)
+  }
+
+  /// Repeats a call that was rejected for a version to which the cluster is about to rise.
+  @usableFromInline
+  func retry(_ call: SingleWriteCall, after failure: WriteFailure) async -> WriteCall.Answer {
+    var rest = call.milliseconds
     do {
-      guard try await awaitRise(to: version, after: failure, within: &rest) else { return call.answer }
+      guard try await awaitRise(to: call.version, after: failure, within: &rest) else {
+        return .failure(failure)
+      }
     } catch {
       return .failure(.replica(error))
     }
-    return await write(
-      kind, stamp, operation, isReadable: isReadable, level: level, version: version, within: rest,
-      isRetry: true)
+    let again = call.repeated(within: rest)
+    return again.answer(after: await inbox.run(again))
   }
 
   // MARK: - For code on the replica's loop

@@ -7,16 +7,24 @@ import RaftCore
 class WriteCall: InboxCall, @unchecked Sendable {
   @usableFromInline typealias Answer = Result<WriteResult<AnyOutcome>, WriteFailure>
 
-  final let task = WaitingTask()
+  @usableFromInline final let task = WaitingTask()
+  /// The way back, while the call is open. A handler that captured these would need an allocation.
+  private var origin: (host: ReplicaHost, inbox: CallInbox)?
 
   /// Passes the writes to the host, and answers the call once all have ended.
-  func begin(at host: ReplicaHost, from inbox: CallInbox) {}
+  func begin(at host: ReplicaHost) {}
+
+  fileprivate final func begin(at host: ReplicaHost, from inbox: CallInbox) {
+    origin = (host, inbox)
+    begin(at: host)
+  }
 
   /// Ends the writes as if their deadline had passed.
   func withdraw(from host: ReplicaHost) {}
 
   /// - Parameter last: The answer to its last write.
-  fileprivate final func answer(in inbox: CallInbox, at host: ReplicaHost, last: Answer?) {
+  fileprivate final func answer(last: Answer?) {
+    guard let (host, inbox) = origin.take() else { return }
     if case .success = last {
       inbox.answer(task, isSuccess: true)
     } else {
@@ -46,18 +54,20 @@ extension WaitingTask.Ending {
 }
 
 /// A call with one write.
+@usableFromInline
 final class SingleWriteCall: WriteCall, @unchecked Sendable {
   private let kind: OperationKind
   private let level: UInt8
   private let isReadable: Bool
   private let stamp: SessionStamp
   private let operation: Bytes
-  private let version: Int
-  private let milliseconds: UInt64?
+  let version: Int
+  let milliseconds: UInt64?
   private var ticket: UInt64?
-  private(set) var answer = Answer.failure(.notExecuted(.deadline))
+  private var answer = Answer.failure(.notExecuted(.deadline))
 
   /// - Parameter isReadable: Whether the command needs no trial decoding.
+  @usableFromInline
   init(
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes, isReadable: Bool, level: UInt8,
     version: Int, within milliseconds: UInt64?
@@ -66,13 +76,25 @@ final class SingleWriteCall: WriteCall, @unchecked Sendable {
     (self.level, self.version, self.milliseconds) = (level, version, milliseconds)
   }
 
-  override func begin(at host: ReplicaHost, from inbox: CallInbox) {
+  /// Returns the answer, after the call has ended.
+  @usableFromInline
+  func answer(after ending: WaitingTask.Ending) -> Answer {
+    ending == .answered ? answer : .failure(ending.failure)
+  }
+
+  /// Returns a new call with the same write.
+  func repeated(within milliseconds: UInt64?) -> SingleWriteCall {
+    SingleWriteCall(
+      kind, stamp, operation, isReadable: isReadable, level: level, version: version, within: milliseconds)
+  }
+
+  override func begin(at host: ReplicaHost) {
     ticket = host.write(
       kind, session: stamp, level: level, version: version, within: milliseconds, encoded: operation,
       isSurelyReadable: isReadable, command: { $0.writeRaw(operation) },
       then: { [self] in
         (answer, ticket) = ($0, nil)
-        answer(in: inbox, at: host, last: $0)
+        answer(last: $0)
       })
   }
 
@@ -97,7 +119,7 @@ final class BulkWriteCall: WriteCall, @unchecked Sendable {
   }
 
   var count: Int { group.writes.count + refusals.count }
-  var bytes: Int { group.operations.count }
+  var bytes: Int { group.commands.count + group.writes.count * WriteBatchFormat.unstampedBytes }
 
   /// Adds the command that `encode` writes. If that returns false, the command fails as unreadable.
   @usableFromInline
@@ -125,10 +147,10 @@ final class BulkWriteCall: WriteCall, @unchecked Sendable {
     return all + rest
   }
 
-  override func begin(at host: ReplicaHost, from inbox: CallInbox) {
+  override func begin(at host: ReplicaHost) {
     tickets = host.write(group, within: milliseconds) { [self] in
       (answers, tickets) = ($0, 0..<0)
-      answer(in: inbox, at: host, last: $0.last)
+      answer(last: $0.last)
     }
   }
 

@@ -86,6 +86,9 @@ package final class ReplayDeterminismCheck: @unchecked Sendable {
     """
   }
 
+  /// Whether it has recorded outcomes left to compare.
+  var expectsOutcomes: Bool { !expected.isEmpty }
+
   /// Returns whether ``note(_:keyedAs:of:in:revision:)`` needs the outcome of a command. Call this for each command, in order.
   func needsOutcome(in entry: EntryID, revision: UInt64, at time: UInt64, isKeyed: Bool) -> Bool {
     while let next = expected.last {

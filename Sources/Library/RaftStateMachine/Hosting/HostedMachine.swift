@@ -10,12 +10,11 @@ package protocol HostedMachine: Sendable {
 
   // MARK: Commands
 
-  /// Decodes a command, and applies it. Returns its outcome if the caller keeps it.
+  /// Decodes and applies the commands of a run, and calls `next` after each.
   ///
-  /// - Throws: `MalformedBytes` if the command can't be read, or the machine's own files have failed.
-  mutating func apply(_ command: ByteReader, at context: ApplyContext, keepsOutcome: Bool)
-    throws(MalformedBytes) -> AnyOutcome?
-  /// Does the same in two steps, for a caller that needs the command itself.
+  /// - Throws: `MalformedBytes` if a command can't be read, or the machine's own files have failed.
+  mutating func apply(_ run: inout CommandRun, next: CommandRun.Next) throws(MalformedBytes)
+  /// Does the same for one command in two steps, for a caller that needs the command itself.
   func decode(_ command: ByteReader) throws(MalformedBytes) -> AnyCommand
   mutating func apply(decoded command: AnyCommand, at context: ApplyContext) throws(MalformedBytes)
     -> AnyOutcome
@@ -131,11 +130,11 @@ extension HostedStateMachine {
     apply(command, at: context)
   }
 
-  package mutating func apply(_ command: ByteReader, at context: ApplyContext, keepsOutcome: Bool)
-    throws(MalformedBytes) -> AnyOutcome?
-  {
-    let outcome = try run(Command(whole: command), at: context)
-    return keepsOutcome ? BoxedOutcome(outcome) : nil
+  package mutating func apply(_ run: inout CommandRun, next: CommandRun.Next) throws(MalformedBytes) {
+    while true {
+      let outcome = try self.run(Command(whole: run.command), at: run.context)
+      guard next(&run, run.keepsOutcomes ? BoxedOutcome(outcome) : nil) else { return }
+    }
   }
 
   package func decode(_ command: ByteReader) throws(MalformedBytes) -> AnyCommand {

@@ -84,6 +84,8 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
   private var table: [String: CodedValue]?
   /// The container of a reader that ``ReusedCoders`` own; nil for any other.
   var kept: KeptContainer?
+  /// The fields of the value of such a reader.
+  var index = FieldIndex()
 
   init(_ value: CodedValue?, in bytes: ArraySlice<UInt8>, attempt: SharedDecodingState?) {
     (self.value, self.bytes, self.attempt) = (value, bytes, attempt)
@@ -103,16 +105,39 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
     return child
   }
 
-  /// Decodes the next whole value with a reused reader.
+  /// Decodes the next command with a reused reader. It takes all bytes of a range.
   ///
-  /// - Parameter name: The field in which the value is stored, for errors.
+  /// - Parameter name: The field in which the command is stored; nil if there is none around it.
   @inline(__always)
-  func decode<Value: Decodable>(_ type: Value.Type, from coded: CodedBytes, named name: String?) throws
-    -> Value
+  func decode<Value: Decodable>(
+    _ type: Value.Type, from entry: Bytes, _ range: Range<Int>, named name: String?
+  )
+    throws -> Value
   {
-    (value, bytes, enteredName) = (coded.root, coded.bytes, name)
-    defer { (value, bytes, table) = (nil, [], nil) }
+    try begin(entry, range, named: name)
+    defer { end() }
     return try decode(type)
+  }
+
+  private func begin(_ entry: Bytes, _ range: Range<Int>, named name: String?) throws(MalformedBytes) {
+    let depth = CodableValueCodec.callDepthMax - (name == nil ? 0 : 1)
+    value = try entry.withUnsafeBufferPointer { all throws(MalformedBytes) in
+      var scanner = CodedValueScanner(
+        bytes: UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(all)[..<range.upperBound]), origin: 0,
+        offset: range.lowerBound)
+      let root = try index.scan(&scanner, depth: depth)
+      guard root.end == range.upperBound else {
+        throw MalformedBytes("bytes follow the command", offset: root.end)
+      }
+      return root
+    }
+    bytes = entry[range]
+    if enteredName == nil { enteredName = name }
+  }
+
+  private func end() {
+    bytes = []
+    if table != nil { table = nil }
   }
 
   /// Makes this the reader of an element of its parent's list.
@@ -168,7 +193,10 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
   }
 
   /// Returns the value of the last field with a name.
-  func field(_ name: String) -> CodedValue? {
+  @inline(__always)
+  func field(_ name: String) -> CodedValue? { index.field(name) ?? search(name) }
+
+  private func search(_ name: String) -> CodedValue? {
     guard let value else { return nil }
     guard table == nil, value.count <= Self.searched.fields, value.end - value.start <= Self.searched.bytes
     else { return fieldInTable(name) }

@@ -70,12 +70,13 @@ final class CodableByteEncoder: Encoder {
 
   /// Appends the next whole value with a reused encoder.
   ///
-  /// - Parameter name: The name of the only field, which gets the value; nil to write the value itself.
+  /// - Parameter name: The field in which the caller stores the value, for errors.
   func write<Value: Encodable>(_ value: Value, named name: String?, into writer: inout ByteWriter) throws {
-    guard name != nil || !Self.isPlain(Value.self) else { return Self.writePlain(value, into: &writer) }
+    guard !Self.isPlain(Value.self) else { return Self.writePlain(value, into: &writer) }
     reset()
     enteredName = name
     try take(value)
+    enteredName = nil
     write(into: &writer)
   }
 

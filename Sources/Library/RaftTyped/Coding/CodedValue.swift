@@ -1,5 +1,4 @@
 import RaftCore
-import RaftSystem
 
 /// One value in the bytes of a ``CodableValueTree``. Its parts stay where they are.
 struct CodedValue {
@@ -75,17 +74,6 @@ struct CodedValueScanner {
     let length = try count()
     offset &+= length
     return CodedValue(tag: .string, number: UInt64(length), start: offset &- length, end: offset)
-  }
-
-  /// Passes over the next bytes if they equal `expected`, and returns whether they do.
-  @inline(__always)
-  mutating func skip(_ expected: UnsafeRawBufferPointer) -> Bool {
-    guard let other = expected.baseAddress, expected.count > 0 else { return true }
-    guard expected.count <= remaining, let own = bytes.baseAddress,
-      memcmp(own + (offset &- origin), other, expected.count) == 0
-    else { return false }
-    offset &+= expected.count
-    return true
   }
 
   /// Returns the bytes of a string or of a list of bytes.

@@ -119,7 +119,7 @@ extension CodableMachine where State: TypedStateMachine {
 extension CodableMachine {
   /// Runs a command of the program, as ``runCommand(at:_:)`` does, in a machine with timers or outboxes.
   @inline(never)
-  mutating func runWithQueues(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool)
+  mutating func runWithQueues(at context: ApplyContext, _ command: (UnsafeMutableRawPointer) -> Bool?)
     -> OutboxFullError?
   {
     let isFull = withUnsafeMutablePointer(to: &state) { state in
@@ -129,7 +129,7 @@ extension CodableMachine {
     // The command can't know that it will be refused, so the fields that aren't tables must roll back too. The copy makes
     // it copy any array that it changes, which is why only an outbox that is full beforehand refuses.
     let before = isFull ? state : nil
-    let hasThrown = runOnTables(at: context, command)
+    guard let hasThrown = runOnTables(at: context, command) else { return nil }
     if let before, !hasThrown, let error = withUnsafeMutablePointer(to: &state, { queues.refusal(in: $0) }) {
       state = before
       return error
@@ -176,7 +176,8 @@ extension CodableMachine {
 
   /// Removes the timer that a skipped command would have run. If it stayed, the leader would run it again.
   package mutating func didSkip(_ command: ByteReader, at time: UInt64) {
-    // Any other machine needs no decoding, which may be what has crashed the nodes.
+    // Any other command needs no decoding, which may be what has crashed the nodes.
+    guard runners.runner(of: command)?.isOfLibrary == true else { return }
     var reader = command
     if let queueRules, let command = try? Command(from: &reader) { queueRules.didSkip(&self, command, time) }
   }

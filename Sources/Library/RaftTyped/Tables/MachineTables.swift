@@ -24,6 +24,9 @@ struct MachineTables: Sendable {
     for position in slots.indices { saved.append(slots[position].storage(in: state).pointee.rows) }
   }
 
+  /// Takes ``beginCommand(in:)`` back, because the command hasn't run.
+  mutating func cancelCommand() { saved.removeAll(keepingCapacity: true) }
+
   /// Keeps or undoes the changes of a command that has run at a version of the cluster.
   mutating func endCommand(in state: UnsafeMutableRawPointer, version: Int, hasThrown: Bool) {
     for position in slots.indices where version >= slots[position].firstVersion {
