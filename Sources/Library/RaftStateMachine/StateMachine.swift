@@ -81,7 +81,7 @@ extension StateMachine {
   @inlinable public static func validate(_ command: Command) {}
 
   /// Returns the level that every version supports.
-  public static func level(of command: Command) -> UInt8 { FeatureLevel.lowest }
+  @inlinable public static func level(of command: Command) -> UInt8 { FeatureLevel.lowest }
 
   /// Returns 0, so the data counts as empty.
   public var dataBytes: Int { 0 }
@@ -107,7 +107,7 @@ public protocol StoredStateMachine: StateMachine {
 public struct ApplyContext: Hashable, Sendable {
   /// A number that increases with every command and is the same on every replica. Use it to identify what the
   /// command creates.
-  public let revision: UInt64
+  public package(set) var revision: UInt64
   /// The time in milliseconds since 1970, from the clock of the leader that proposed the command. It never
   /// decreases from one command to the next.
   ///

@@ -48,6 +48,39 @@ extension DriverCore {
     return ticket
   }
 
+  /// Accepts the writes of a group, and returns their tickets. Exactly one completion with each will follow.
+  mutating func submit(_ group: borrowing WriteGroup, within milliseconds: UInt64?) -> Range<UInt64> {
+    let (tickets, deadline) = (
+      lastTicket + 1..<lastTicket + 1 + UInt64(group.writes.count), requestDeadline(in: milliseconds)
+    )
+    lastTicket = tickets.upperBound - 1
+    let (bytesMax, limits) = (options.commandBytesMax, admission.limits)
+    var position = 0
+    while position < group.writes.count {
+      let (first, ticket, range) = (
+        group.writes[position], tickets.lowerBound + UInt64(position), group.range(at: position)
+      )
+      guard admits(ticket, level: first.level, version: first.version) else {
+        position += 1
+        continue
+      }
+      guard range.count - WriteBatchFormat.operationBytes <= bytesMax - WriteBatchFormat.unstampedBytes else {
+        let pieces = CommandChunks(group.commands.bytes[range], isKeyed: group.kind.isKeyed)
+        submit(.init(ticket: ticket, stamp: .none, deadline: deadline, pieces: pieces), on: nil)
+        position += 1
+        continue
+      }
+      // The writes that follow need no look of their own while they ask for no more than this one.
+      let (requests, bytes) = (requestCount, writes.bytes)
+      position = writes.add(group, from: position, ticket: ticket, deadline: deadline) { next, count, size in
+        group.writes[next].level <= first.level && group.writes[next].version <= first.version
+          && group.range(at: next).count <= bytesMax
+          && limits.hasRoom(besides: requests + count, writeBytes: bytes + size)
+      }
+    }
+    return tickets
+  }
+
   /// Returns whether the node accepts a write of any size. If not, it completes the write.
   private mutating func admits(_ ticket: UInt64, level: UInt8, version: Int) -> Bool {
     let reason: ReplicaError.Reason

@@ -50,7 +50,19 @@ final class MachineRunner {
     running.driver.lend(to: &running.job)
     // Right after a slow command, each quick one ends its slice. Otherwise, its reply would also wait for the next slow one.
     let end = begin < running.singleCommandsUntil ? begin : begin + StateMachineActivity.sliceMilliseconds
-    use { running.job.run { loop.milliseconds >= end } }
+    let isExact = loop.world != nil || end == begin
+    var (tick, isOverdue) = (-1, false)
+    use {
+      running.job.run {
+        // The exact clock takes as long as a small command, so it is read only when the coarse one has moved.
+        var now = timespec()
+        if !isExact { clock_gettime(SystemClock.coarse, &now) }
+        if isExact || exchange(&tick, with: now.tv_nsec) != now.tv_nsec {
+          isOverdue = loop.milliseconds >= end
+        }
+        return isOverdue
+      }
+    }
     guard host.running === running else { return false }
     let taken = host.readClock() - begin
     if taken >= StateMachineActivity.sliceMilliseconds { running.driver.advance(to: host.moment) }

@@ -65,7 +65,8 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     }
     applier = try Self.applier(from: blank, &recovered, in: &store, check)
     memory = applier.keepsState ? nil : check
-    applier.state?.reclaimSpace(keeping: applier.machine.dataBytes)
+    let dataBytes = applier.dataBytes
+    applier.state?.reclaimSpace(keeping: dataBytes)
     self.recovered = recovered
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store
