@@ -33,9 +33,9 @@ package struct StartupMemoryCheck: Sendable {
     longestPortionBytes = sizes.reduce(Self.portionBytes, max)
     inputBytes = snapshotBytes + logBytes
     advice =
-      Machine.knownBackups != nil
+      !Machine.traits.isOfProgram
       ? ", or start it with --store database"
-      : Machine.self is any TableMachine.Type ? ", or set keepsTablesOnDisk" : ""
+      : Machine.traits.storage == .tables ? ", or set keepsTablesOnDisk" : ""
   }
 
   /// Throws if the process has no room to go on.
