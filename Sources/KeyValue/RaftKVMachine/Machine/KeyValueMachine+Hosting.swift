@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStateMachine
 
 extension KeyValueMachine: HostedStateMachine {
   package static var declaredTraits: MachineTraits {
