@@ -298,6 +298,26 @@ struct SnapshotTests {
     network.input(0) { node, _ in #expect(node.compact(through: applied) == applied) }
   }
 
+  @Test(
+    "a follower that has discarded its snapshot holds back no entries, until it stores a chunk again",
+    arguments: [([0], false), ([10, 0], false), ([10, 0, 10], true)] as [([UInt64], Bool)])
+  func compactionAfterDiscard(_ offsets: [UInt64], _ holdsBack: Bool) throws {
+    var network = try Network.thirdMisses(options: RaftOptions.smallChunks)
+    network.snapshot(0, bytes: 50)
+    network.isStoringByHand = [2]
+    try network.propose("more", at: 0)
+    let sent = network.loseChunks(ticks: 10)
+    let fingerprint = try #require(sent.first).fingerprint
+    for offset in offsets {
+      network.say(
+        .installSnapshotReply(.wants(fingerprint: fingerprint, offset: offset)), from: 3, to: 1, term: 2)
+    }
+    let applied = network.nodes[0].appliedIndex
+    #expect(applied > LogIndex(7))
+    network.compact(0, through: applied)
+    #expect(network.nodes[0].baseIndex == (holdsBack ? LogIndex(7) : applied))
+  }
+
   @Test("entries that the applier was given before a snapshot came do not take the state back (scenario 69)")
   func applierBehindSnapshot() throws {
     var network = try Network.thirdMisses(3)

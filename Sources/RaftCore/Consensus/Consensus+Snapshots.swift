@@ -13,6 +13,8 @@ extension Consensus {
     var lastProgress: Ticks
     /// The number of retries since the last acknowledgement.
     var retries = 0
+    /// Whether the peer's latest reply has asked for the beginning, as it does after it has discarded its part.
+    var isStartingOver = false
   }
 
   /// A snapshot being received from a leader.
@@ -153,6 +155,7 @@ extension Consensus {
       guard offset <= snapshotsUnderWay[sending].snapshot.bytes else {
         return outputs.trace(.ignored(from: peer, reason: .impossible))
       }
+      snapshotsUnderWay[sending].isStartingOver = offset == 0
       // Only a timeout causes a resend, because the replies to chunks in flight may arrive after this one.
       guard offset != snapshotsUnderWay[sending].acknowledged else { return }
       // A peer that restarted starts from the beginning. A peer that got part of the snapshot from another
@@ -172,10 +175,13 @@ extension Consensus {
   /// The highest index that the log may be compacted through. It keeps the entries after any snapshot being
   /// sent to a live peer. Otherwise, that peer would need another snapshot as soon as it had this one, and
   /// never catch up.
+  ///
+  /// A peer that starts over has nothing to lose. Counter-example to waiting for it: it has no room for the snapshot,
+  /// and discards it again and again. The log then fills the disk of each leader in turn.
   var compactionLimit: LogIndex {
     // A store can't discard entries that it hasn't written yet.
     var limit = min(appliedIndex, writes.durableIndex)
-    for sending in snapshotsUnderWay {
+    for sending in snapshotsUnderWay where !sending.isStartingOver {
       guard let peer = progress[sending.peer], peer.lastHeard + options.electionTimeoutTicksMin > now else {
         continue
       }

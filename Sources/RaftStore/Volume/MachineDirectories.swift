@@ -64,6 +64,8 @@ final class MachineDirectories: ClusterIDRecordingStorage {
     for name in try VolumeDirectory.names(in: volume.path) where name.hasPrefix(Self.prefix) {
       guard let found = UInt64(name.dropFirst(Self.prefix.count)), found != generation else { continue }
       let path = "\(volume.path)/\(name)"
+      // Its last user may have ended without having come to this yet.
+      volume.neededFiles.forget(path)
       if let place = used.first(where: { $0.path == path }) {
         place.isObsolete.store(true, ordering: .relaxed)
       } else {

@@ -93,7 +93,9 @@ extension DriverCore {
 
   mutating func didReceive(_ piece: InstallSnapshot, isSound: Bool, lacksRoom: Bool = false) {
     guard disk.endReception() else { return }
-    if let actions = repair.didStore(piece, isSound: isSound, in: situation) { return carryOut(actions) }
+    if let actions = repair.didStore(piece, isSound: isSound, lacksRoom: lacksRoom, in: situation) {
+      return carryOut(actions)
+    }
     if isSound {
       node.didStoreChunk(fingerprint: piece.fingerprint, through: piece.end, into: &outputs)
     } else {

@@ -104,10 +104,11 @@ struct StateRepair: Sendable {
   }
 
   /// Handles a stored chunk. Returns nil if it doesn't belong to a repair.
-  mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: ConsistencyCheckInputs)
-    -> [ConsistencyCheckEffect]?
-  {
+  mutating func didStore(
+    _ piece: InstallSnapshot, isSound: Bool, lacksRoom: Bool, in node: ConsistencyCheckInputs
+  ) -> [ConsistencyCheckEffect]? {
     guard attempt?.stage == .storing, attempt?.snapshot?.fingerprint == piece.fingerprint else { return nil }
+    guard !lacksRoom else { return fail("the disk of this node has no room for the snapshot") }
     guard isSound else { return fail("the snapshot arrived damaged") }
     attempt?.deadline = node.deadline(in: Self.timeoutMilliseconds)
     attempt?.storedBytes = piece.end
