@@ -50,7 +50,7 @@ package final class ExpiryClock: @unchecked Sendable {
     guard !isLimitingVersions, let summary = replica.shortcuts as? KeyValueFastPaths, summary.isAvailable
     else { return }
     let room = summary.keepsVersions ? evictor.versionRoom : .free
-    guard room != summary.versionRoom, replica.committedLevel >= VersionRoom.level else { return }
+    guard room != summary.versionRoom, replica.committedLevel >= FeatureLevel.ofVersionRoom else { return }
     isLimitingVersions = true
     replica.propose(.run([InternalOperationCall.limitVersions(room).call]), within: nil) { [weak self] _ in
       self?.isLimitingVersions = false

@@ -19,6 +19,8 @@ extension FeatureLevel {
   package static var ofRedis88: UInt8 { 12 }
   /// The level from which namespaces can keep versions.
   static var ofVersions: UInt8 { 12 }
+  /// The level from which the log may set the ``VersionRoom``.
+  package static var ofVersionRoom: UInt8 { 13 }
 
   /// The commands that a log may contain below the highest level, by the level that they need. When you raise
   /// ``highest``, add the commands of the level before it.

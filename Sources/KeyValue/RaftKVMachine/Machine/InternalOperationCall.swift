@@ -80,7 +80,7 @@ package enum InternalOperationCall: Hashable, Sendable {
     if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }
     if provisionKinds.contains(kind) { return ReplicatedProvisionState.level }
     if kind == ownedKind { return FeatureLevel.ofOwners }
-    if kind == versionRoomKind { return VersionRoom.level }
+    if kind == versionRoomKind { return FeatureLevel.ofVersionRoom }
     let least = kind == startKind ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
     guard kind == 2 || kind == startKind else { return least }
     return switch Self(call) {

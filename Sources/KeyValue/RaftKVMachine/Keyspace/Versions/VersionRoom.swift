@@ -9,9 +9,6 @@ package enum VersionRoom: UInt8, Sendable {
   case reserved = 1
   case exhausted = 2
 
-  /// The feature level that its call needs.
-  package static var level: UInt8 { 13 }
-
   init(in backend: NodeBackend) {
     self = Self(rawValue: UInt8(clamping: backend.number(at: StoredSettings.versionRoomKey))) ?? .exhausted
   }
