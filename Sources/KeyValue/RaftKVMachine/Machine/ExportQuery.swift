@@ -6,7 +6,7 @@ import RaftCore
 /// those, so the pages add up to the namespace at its moment. The node keeps nothing between two pages, and any node can go on.
 ///
 /// It travels as a call in its namespace, so it has the limits and the turn of any long read. The call has one word: a byte 0, the
-/// kind 24, and the cursor. The reply is an error, null if the export must start over, or an encoded ``ExportPage`` and the next cursor.
+/// kind 25, and the cursor. The reply is an error, null if the export must start over, or an encoded ``ExportPage`` and the next cursor.
 package struct ExportQuery: Sendable {
   struct Cursor: Sendable {
     /// The first change that the earlier pages may lack.
@@ -19,7 +19,7 @@ package struct ExportQuery: Sendable {
     var sparePages: UInt32 = 20
   }
 
-  private static var kind: UInt8 { 24 }
+  private static var kind: UInt8 { 25 }
 
   let namespace: Bytes
   /// Nil for the first page.

@@ -7,7 +7,7 @@ import RaftStateMachine
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
 /// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory, 12 configure, 13 evict from namespaces, 14 namespace victims,
 /// 15 counted, 20 store provision, 21 provision, 22 namespace), and the fields of that kind, with integers little-endian. Kind 6 is a ``PackedCallBatch``,
-/// kind 8 is ``KeyValueCall/transaction(of:)``, kind 23 is a ``VersionOperation``, and kind 24 is an ``ExportQuery``.
+/// kind 8 is ``KeyValueCall/transaction(of:)``, kind 23 is a ``VersionOperation``, and kind 25 is an ``ExportQuery``.
 package enum InternalOperationCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
   case marks(CallListFlags)
