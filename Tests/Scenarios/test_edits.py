@@ -3,6 +3,7 @@
 import json
 import shutil
 import threading
+from base64 import b64decode
 from contextlib import closing, contextmanager
 from urllib.request import urlopen
 
@@ -440,6 +441,44 @@ def test_an_owners_export_has_the_consumer_groups_of_its_moment(node, shell):
     with repeating(node, ["EVAL", step, 0]), exported(node, shell, "all") as copy:
         deliveries = copy.insist("XPENDING", "a", "workers", "-", "+", 1).items[0].items[3]
         assert deliveries.text == copy.insist("GET", "z").text
+
+
+def page(node, cursor=None):
+    """Returns the bytes of a page of the owner's export, and the next cursor."""
+    with node.json() as client:
+        client.insist({"type": "login", "user": "team", "password": "secret"})
+        reply = client.insist({"type": "export"} | ({"cursor": cursor} if cursor else {}))
+    return b64decode(reply["page"]), reply["cursor"]
+
+
+def test_an_export_repeats_a_stream_that_has_only_lost_a_pending_entry(node, shell):
+    export_in_pages(node, shell)
+    with team(node) as redis:
+        redis.insist("XADD", "a-stream", "1-1", "job", 1)
+        redis.insist("XGROUP", "CREATE", "a-stream", "workers", 0)
+        redis.insist("XREADGROUP", "GROUP", "workers", "ann", "STREAMS", "a-stream", ">")
+        redis.insist("XDEL", "a-stream", "1-1")
+        _, cursor = page(node)
+        redis.insist("XDELEX", "a-stream", "DELREF", "IDS", 1, "1-1")
+    assert b"a-stream" in page(node, cursor)[0]
+
+
+def test_an_export_tells_no_more_than_a_scan_about_forbidden_keys(node, shell):
+    export_in_pages(node, shell)
+    _, cursor = page(node)
+    expiry = 4_102_444_800_000
+    with team(node) as redis:
+        redis.insist("MSET", "a-former", 1, "b-former", 1)
+        redis.insist("DEL", "a-former", "b-former")
+        redis.insist("SET", "b-present", "b-value", "PXAT", expiry)
+    secrets = [b"b-former", b"b-value", expiry.to_bytes(8, "little")]
+    content, _ = page(node, cursor)
+    assert all(secret in content for secret in secrets)
+    with node.redis() as redis:
+        redis.insist("ACL", "SETUSER", "team", "resetkeys", "~[am]*")
+    content, _ = page(node, cursor)
+    assert b"a-former" in content and b"b-present" in content
+    assert not any(secret in content for secret in secrets)
 
 
 FILL = [["SET", key, "x" * 600_000] for key in "ab"]

@@ -78,7 +78,7 @@ package struct ExportPage: Sendable {
     package let name: Bytes
     /// Whether it replaces what earlier pages say about the key.
     package let isChange: Bool
-    /// The time of day at which the key expires; 0 if it doesn't.
+    /// The time of day at which the key expires; 0 if it doesn't, or has no dump.
     package var expiry: UInt64 = 0
     /// The reply to `DUMP`; empty if the key is absent or refused.
     package var dump: Bytes = []

@@ -55,12 +55,12 @@ extension KeyValueMachine {
 
   /// Returns the last change of each key that earlier pages have reached, oldest first.
   private static func latest(of changes: [ChangedKey], below end: Bytes?) -> [ChangedKey] {
-    var names = Set<Bytes>()
+    var seen = Set<Bytes>()
     let newestFirst = changes.sorted {
       ($0.position.index, $0.position.seen) > ($1.position.index, $1.position.seen)
     }
     return newestFirst.filter { change in
-      (end.map { change.name.lexicographicallyPrecedes($0) } ?? true) && names.insert(change.name).inserted
+      (end.map { change.name.lexicographicallyPrecedes($0) } ?? true) && seen.insert(change.name).inserted
     }.reversed()
   }
 
@@ -86,14 +86,19 @@ extension KeyValueMachine {
   /// Adds a key with its value, or with the reason why no page can have that. Returns false if it needs another page.
   private mutating func add(_ key: ExportPage.Entry, of namespace: Bytes, to page: inout ExportPage) -> Bool {
     var entry = key
+    let words = [Bytes("DUMP".utf8), key.name]
     try? keyspace.meter.admit(.bulk(entry.name))
     if let head = savedHead(of: entry.name, in: namespace) {
-      entry.expiry = head.expiry ?? 0
-      let reply = replyForExport(to: [Bytes("DUMP".utf8), entry.name], in: namespace)
-      if case .bulk(let dump) = reply { entry.dump = dump }
+      let reply = replyForExport(to: words, in: namespace)
+      if case .bulk(let dump) = reply { (entry.dump, entry.expiry) = (dump, head.expiry ?? 0) }
       if case .error(let text) = reply { entry.refusal = CommandError(text).message }
     } else {
       try? keyspace.meter.charge(WorkMeter.lookupUnits)
+      // `SCAN` names only the keys that exist, so the name of a former one is only for those who may read it.
+      let call = KeyValueCall(namespace: namespace, arguments: words)
+      if readContext.userPermissions?.denial(of: call, &keyspace.meter) != nil {
+        return !keyspace.meter.hasRefused
+      }
     }
     guard page.entries.isEmpty || !keyspace.meter.hasRefused else { return false }
     page.entries.append(entry)

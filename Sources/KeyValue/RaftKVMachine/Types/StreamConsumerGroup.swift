@@ -42,11 +42,15 @@ struct StreamConsumerGroup {
 // Groups are part of the stream, and are removed with it. For clients that watch the key, changes to groups
 // don't count as changes.
 extension StoredStream {
-  func group(_ name: Bytes, _ store: inout Keyspace) throws(CommandError) -> StreamConsumerGroup? {
-    // Every command that changes a group looks it up first.
+  /// Tells exports that the groups may change. Every command that changes one looks it up first, by name or among all.
+  private func noteUseOfGroups(_ store: inout Keyspace) {
     if !store.meter.isQuery {
       store.history.groupUses.note(record.key, in: record.namespace, at: store.revision)
     }
+  }
+
+  func group(_ name: Bytes, _ store: inout Keyspace) throws(CommandError) -> StreamConsumerGroup? {
+    noteUseOfGroups(&store)
     guard let value = try store.member(record.stored(.groups, name)) else { return nil }
     var group = StreamConsumerGroup(name, value)
     try readProgress(of: &group, &store)
@@ -64,6 +68,7 @@ extension StoredStream {
   }
 
   func groups(_ store: inout Keyspace) throws(CommandError) -> [StreamConsumerGroup] {
+    noteUseOfGroups(&store)
     var found: [StreamConsumerGroup] = []
     try store.visit(.groups, of: record) { name, value in
       found.append(StreamConsumerGroup(Bytes(name), value))
