@@ -43,6 +43,25 @@ struct VerdictTests {
     #expect(report.text.hasSuffix("- The cluster can lose only n:3 now: n:3 is catching up."))
   }
 
+  @Test("paused backups are a problem, except while a split's child deletes the other namespaces")
+  func pausedBackups() throws {
+    let text = #"{"data":{"now":1,"to":"file:///backups","paused":true}}"#
+    let reply = try #require(NodeReply(Array(text.utf8)))
+    func codes(during split: SplitStatus?) -> [String] {
+      var views = cluster()
+      for place in views.indices { views[place].split = split }
+      var paused = report(views)
+      paused.backup = BackupStatus(reply)
+      return paused.problemsOfBackups.map(\.code)
+    }
+    #expect(codes(during: nil) == ["backup_late"])
+    var split = SplitStatus()
+    (split.state, split.isErased) = (.taken, false)
+    #expect(codes(during: split).isEmpty)
+    split.isErased = true
+    #expect(codes(during: split) == ["backup_late"])
+  }
+
   @Test("a node can stop exactly if the others have a majority that is up to date", arguments: 1...6)
   func majorities(_ count: Int) {
     for late in 0..<count {

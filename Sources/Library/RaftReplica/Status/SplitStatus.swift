@@ -40,6 +40,9 @@ package struct SplitStatus: Hashable, Sendable {
   /// Whether the namespaces are frozen.
   package var isOpen: Bool { state == .frozen || state == .forking || state == .orphaned }
 
+  /// Whether the new cluster may still have the old one's data, and therefore pauses its backups by itself.
+  package var mayHoldBackups: Bool { state == .taken && isErased != true }
+
   /// The namespaces as the subject of a sentence.
   package var title: String {
     "namespace\(namespaces.count == 1 ? "" : "s") \(TextFormatting.list(namespaces.map { Bytes($0.utf8).quotedName }))"

@@ -57,8 +57,10 @@ extension BackupSource {
 
   /// The verdict on the cluster and its backups.
   package var verdict: ClusterHealthVerdict {
-    var verdict = ClusterHealthVerdict(currentStatus)
-    if let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
+    let status = currentStatus
+    var verdict = ClusterHealthVerdict(status)
+    let isHeld = latestBackups?.isPaused == true && status.split?.mayHoldBackups == true
+    if !isHeld, let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
     verdict.problems += latestBackups?.problemsOfHistory(at: proposalTime) ?? []
     return verdict
   }

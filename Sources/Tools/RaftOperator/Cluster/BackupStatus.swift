@@ -114,18 +114,21 @@ struct BackupStatus: Sendable, Hashable {
 // MARK: - Problems and advice
 
 extension ClusterReport {
+  private var areBackupsHeld: Bool { backup?.isPaused == true && newest.split?.mayHoldBackups == true }
+
   var notesOfBackups: [String] {
     guard let backup else { return [] }
     guard backup.place != nil else {
       return backup.options["to"]?.string.map { ["The backups to \($0) have been turned off."] } ?? []
     }
+    if areBackupsHeld { return ["Backups are paused while the split deletes the other namespaces."] }
     if backup.isPaused { return [] }
     guard let age = backup.age else { return ["There is no complete backup yet."] }
     return ["The last good backup is \(Words.time(age)) old."]
   }
 
   var problemsOfBackups: [Problem] {
-    guard let backup, let place = backup.place else { return [] }
+    guard let backup, let place = backup.place, !areBackupsHeld else { return [] }
     guard !backup.isPaused else {
       return [
         Problem(
