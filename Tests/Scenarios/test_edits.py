@@ -631,10 +631,10 @@ def test_many_erasures_uncover_no_value(node):
 
 
 @contextmanager
-def restored(place, *options):
+def restored(place, *options, directory=""):
     """Runs a cluster with the name and the address of the one whose destination it restores."""
     former = place.cluster.nodes[0]
-    arguments = ["--cluster-name", "shop", "--restore-from", place.address, *options]
+    arguments = ["--cluster-name", "shop", "--restore-from", place.address + directory, *options]
     with Cluster(former.executable, 1, ports=[former.port], arguments=arguments, starts=False) as cluster:
         cluster.nodes[0].start()
         yield Place(cluster)
@@ -660,6 +660,22 @@ def test_backups_go_on_after_a_restore(place):
             await_own_backup(operator)
             operator.run("put", "stage", stage)
             operator.await_stored()
+
+
+def test_a_try_of_an_outdated_cluster_hides_no_later_one(place):
+    first = place.cluster.nodes[0].status()["cluster"]
+    place.cluster.kill()
+    with restored(place) as operator:
+        await_restore(operator)
+        await_own_backup(operator)
+        operator.run("put", "stage", "second")
+        operator.await_stored()
+    with restored(place, directory=f"/{first}") as operator:
+        await_restore(operator)
+        assert operator.state()["paused"]
+    with restored(place) as operator:
+        await_restore(operator)
+        assert operator.run("get", "stage").stdout == '"second"\n'
 
 
 def test_no_restore_takes_a_drill_for_the_successor_of_an_idle_cluster(place):

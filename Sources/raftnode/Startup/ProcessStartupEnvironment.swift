@@ -12,7 +12,7 @@ import RaftTransport
 
 /// The data directory, the backups and the log of a starting node, for one run of its replica.
 ///
-/// `@unchecked Sendable`: the outcome is confined to a queue, and the rest never changes.
+/// `@unchecked Sendable`: the outcome and `continuesBackups` are confined to a queue, and the rest never changes.
 final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendable {
   /// What the startup has done about the next run.
   enum Outcome {
@@ -24,11 +24,12 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
 
   private let plan: NodeLaunchConfiguration
   private let backups: PredecessorClusterBackups?
-  /// Whether the schedule in a restored backup goes on by itself. A declared one takes its place, and may have another destination.
+  /// Whether the schedule in a restored backup may go on by itself. A declared one takes its place, and may have another destination.
   ///
   /// Counter-example to going on from an earlier moment: the operator tries one, finds it too early, and restores again. That
   /// restore takes the backups of the first try, which lack the later writes.
-  private let continuesBackups: Bool
+  private let mayContinueBackups: Bool
+  private var continuesBackups = false
   private let staging: RestoreStaging
   private let logger: Logger
   private var outcome = Outcome.unused
@@ -44,7 +45,7 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   init(_ plan: NodeLaunchConfiguration, backups declared: ProvisionFile.Backups?, _ logger: Logger) {
     let settings = plan.settings
     (self.plan, self.logger, staging) = (plan, logger, RestoreStaging(volume: settings.volume.path))
-    continuesBackups = declared == nil && settings.restoreSource?.isOpenEnded == true
+    mayContinueBackups = declared == nil && settings.restoreSource?.isOpenEnded == true
     if case .scheduled(let destination, _, _, _)? = declared {
       backups = PredecessorClusterBackups(
         in: destination, named: settings.replica.backupName, ignoring: settings.ignoredCluster)
@@ -87,8 +88,9 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
     let outcome = outcomeQueue.sync { self.outcome }
     guard case .restored = outcome else { return outcome }
     do { try writes.sync { try staging.commit() } } catch { return .failed(error) }
+    let goesOn = outcomeQueue.sync { continuesBackups }
     let schedule =
-      continuesBackups ? "goes on" : "is paused until raftnode backup now, unless --provision declares one"
+      goesOn ? "goes on" : "is paused until raftnode backup now, unless --provision declares one"
     logger.notice("restored; starting with that data. A backup schedule in it \(schedule)")
     return .restored
   }
@@ -130,10 +132,10 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   private func makeDraft() -> NodeStartup.Answer {
     do {
       try staging.begin()
-      try source?.restore(
+      let goesOn = try source?.restore(
         into: staging.draft, at: plan.address.description, backingUpTo: backups?.destination,
-        continuesBackups: continuesBackups)
-      outcomeQueue.sync { outcome = .unused }
+        continuesBackups: mayContinueBackups)
+      outcomeQueue.sync { (outcome, continuesBackups) = (.unused, goesOn == true) }
       return .restored
     } catch {
       staging.discard()

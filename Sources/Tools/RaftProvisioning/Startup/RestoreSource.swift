@@ -40,10 +40,11 @@ package struct RestoreSource: Hashable, Sendable {
   ///
   /// - Parameters:
   ///   - destination: Where the node's own backups go, if it declares that.
-  ///   - continuesBackups: Whether the backup's schedule goes on, instead of being paused.
+  ///   - continuesBackups: Whether the backup's schedule may go on, instead of being paused.
+  /// - Returns: Whether it goes on.
   package func restore(
     into volume: String, at address: String, backingUpTo destination: String?, continuesBackups: Bool
-  ) throws {
+  ) throws -> Bool {
     TemporaryFileCleanup.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
     let source = try PointInTimeRestoreSource.reading(self.source) {
@@ -63,6 +64,9 @@ package struct RestoreSource: Hashable, Sendable {
       }
       return "\(catalog.destination)/\(chosen.id)"
     }
+    // The next restore prefers the newest cluster of a name. Counter-example to going on from one cluster's directory: the
+    // operator tries an outdated one, and then restores the destination, which takes that try for the successor of all.
+    let goesOn = continuesBackups && (name == nil || source != self.source)
     let past = try PointInTimeRestoreSource(
       source, at: PointInTimeOptions.parse(moment.map { ["--at=\($0)"] } ?? []), beside: volume)
     defer { past.copy.remove() }
@@ -73,11 +77,12 @@ package struct RestoreSource: Hashable, Sendable {
           "\(source) is the backup of a custom state machine, not of a key-value node")
       }
       var saved = saved
-      saved.continuesBackups = continuesBackups
+      saved.continuesBackups = goesOn
       _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(bootstrapAt: address))
     }
     past.tellMoment()
     _ = try SnapshotCommand.verified(volume: volume)
+    return goesOn
   }
 
   /// Returns the ID of the cluster whose data a restore would take; nil if that isn't clear. It blocks.
