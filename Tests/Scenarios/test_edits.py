@@ -3,6 +3,7 @@
 import json
 import shutil
 import threading
+from base64 import b64decode
 from contextlib import closing, contextmanager
 from urllib.request import urlopen
 
@@ -442,6 +443,44 @@ def test_an_owners_export_has_the_consumer_groups_of_its_moment(node, shell):
         assert deliveries.text == copy.insist("GET", "z").text
 
 
+def page(node, cursor=None):
+    """Returns the bytes of a page of the owner's export, and the next cursor."""
+    with node.json() as client:
+        client.insist({"type": "login", "user": "team", "password": "secret"})
+        reply = client.insist({"type": "export"} | ({"cursor": cursor} if cursor else {}))
+    return b64decode(reply["page"]), reply["cursor"]
+
+
+def test_an_export_repeats_a_stream_that_has_only_lost_a_pending_entry(node, shell):
+    export_in_pages(node, shell)
+    with team(node) as redis:
+        redis.insist("XADD", "a-stream", "1-1", "job", 1)
+        redis.insist("XGROUP", "CREATE", "a-stream", "workers", 0)
+        redis.insist("XREADGROUP", "GROUP", "workers", "ann", "STREAMS", "a-stream", ">")
+        redis.insist("XDEL", "a-stream", "1-1")
+        _, cursor = page(node)
+        redis.insist("XDELEX", "a-stream", "DELREF", "IDS", 1, "1-1")
+    assert b"a-stream" in page(node, cursor)[0]
+
+
+def test_an_export_tells_no_more_than_a_scan_about_forbidden_keys(node, shell):
+    export_in_pages(node, shell)
+    _, cursor = page(node)
+    expiry = 4_102_444_800_000
+    with team(node) as redis:
+        redis.insist("MSET", "a-former", 1, "b-former", 1)
+        redis.insist("DEL", "a-former", "b-former")
+        redis.insist("SET", "b-present", "b-value", "PXAT", expiry)
+    secrets = [b"b-former", b"b-value", expiry.to_bytes(8, "little")]
+    content, _ = page(node, cursor)
+    assert all(secret in content for secret in secrets)
+    with node.redis() as redis:
+        redis.insist("ACL", "SETUSER", "team", "resetkeys", "~[am]*")
+    content, _ = page(node, cursor)
+    assert b"a-former" in content and b"b-present" in content
+    assert not any(secret in content for secret in secrets)
+
+
 FILL = [["SET", key, "x" * 600_000] for key in "ab"]
 
 
@@ -592,10 +631,10 @@ def test_many_erasures_uncover_no_value(node):
 
 
 @contextmanager
-def restored(place, *options):
+def restored(place, *options, directory=""):
     """Runs a cluster with the name and the address of the one whose destination it restores."""
     former = place.cluster.nodes[0]
-    arguments = ["--cluster-name", "shop", "--restore-from", place.address, *options]
+    arguments = ["--cluster-name", "shop", "--restore-from", place.address + directory, *options]
     with Cluster(former.executable, 1, ports=[former.port], arguments=arguments, starts=False) as cluster:
         cluster.nodes[0].start()
         yield Place(cluster)
@@ -621,6 +660,22 @@ def test_backups_go_on_after_a_restore(place):
             await_own_backup(operator)
             operator.run("put", "stage", stage)
             operator.await_stored()
+
+
+def test_a_try_of_an_outdated_cluster_hides_no_later_one(place):
+    first = place.cluster.nodes[0].status()["cluster"]
+    place.cluster.kill()
+    with restored(place) as operator:
+        await_restore(operator)
+        await_own_backup(operator)
+        operator.run("put", "stage", "second")
+        operator.await_stored()
+    with restored(place, directory=f"/{first}") as operator:
+        await_restore(operator)
+        assert operator.state()["paused"]
+    with restored(place) as operator:
+        await_restore(operator)
+        assert operator.run("get", "stage").stdout == '"second"\n'
 
 
 def test_no_restore_takes_a_drill_for_the_successor_of_an_idle_cluster(place):
