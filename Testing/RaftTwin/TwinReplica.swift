@@ -71,7 +71,7 @@ struct TwinReplica {
 
   private mutating func resume(after context: ApplyContext) {
     machine.resume(after: context.revision)
-    KeyValueFastPaths().resume(&machine, at: context.level)
+    machine.resume(atLevel: context.level)
   }
 
   /// Fetches the records of a request. In turn, they reach the cache at once, after the next flush, or never.

@@ -73,10 +73,10 @@ struct TwinReplicas {
 
   /// Applies the step of a split, which comes with a configuration.
   mutating func follow(_ split: Split) throws(FuzzFailure) {
-    KeyValueFastPaths().follow(split, in: &warm.machine)
+    warm.machine.follow(split)
     if isAlone { return }
     try cold.restart(after: context)
-    KeyValueFastPaths().follow(split, in: &cold.machine)
+    cold.machine.follow(split)
     snapshot = warm.machine.snapshotBytes()
     try compareStates()
   }

@@ -91,7 +91,7 @@ struct StoredSizeTests {
     var (device, log) = (MemoryDevice(), MachineLog())
     func start() {
       log.machine.keep(in: MachineState(device, generation: 1))
-      KeyValueFastPaths().resume(&log.machine, at: log.level)
+      log.machine.resume(atLevel: log.level)
     }
     log.level = 7
     start()
@@ -103,7 +103,7 @@ struct StoredSizeTests {
       device = MemoryDevice()
       log.machine.keep(in: MachineState(device, generation: 1))
       try log.machine.restore(from: &reader)
-      KeyValueFastPaths().resume(&log.machine, at: 7)
+      log.machine.resume(atLevel: 7)
     }
     log.level = 8
     log.run(["DEL session:1", "SET session:1 w EX 9"])

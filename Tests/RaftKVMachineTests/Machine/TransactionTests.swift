@@ -111,7 +111,7 @@ struct TransactionTests {
     log.run("SET a 1")
     var loaded = KeyValueMachine()
     try loaded.restore(from: log.snapshot)
-    KeyValueFastPaths().resume(&loaded, at: 5)
+    loaded.resume(atLevel: 5)
     let dump = KeyValueQuery.run([MachineLog.call("DUMP a")])
     #expect(loaded.read(dump) == log.machine.read(dump))
   }
