@@ -1,5 +1,6 @@
 import RaftCore
 
+@testable import RaftClient
 @testable import RaftKV
 @testable import RaftKVMachine
 @testable import RaftReplica

@@ -2,8 +2,10 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
+@testable import RaftClient
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 @Suite("A client of replicas on real sockets", .realTime, .timeLimit(.minutes(2)))
 struct ReplicaClientSocketTests {

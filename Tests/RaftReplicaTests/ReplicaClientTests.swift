@@ -2,6 +2,7 @@ import RaftTestCluster
 import RaftTestSupport
 import Testing
 
+@testable import RaftClient
 @testable import RaftReplica
 @testable import RaftReplicaSupport
 

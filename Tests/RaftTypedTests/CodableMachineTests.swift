@@ -4,6 +4,7 @@ import Testing
 
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 /// A machine that holds the last command.
 private struct Holder<Value: Codable & Sendable>: CodableStateMachine {

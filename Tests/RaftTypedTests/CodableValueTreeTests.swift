@@ -3,6 +3,7 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftTyped
 
 @Suite("Codable values in logs and snapshots")
 struct CodableValueTreeTests {

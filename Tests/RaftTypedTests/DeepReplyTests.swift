@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftTyped
 
 @Suite("Deeply nested replies to a client")
 struct DeepReplyTests {

@@ -3,6 +3,7 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
+@testable import RaftTyped
 
 @Suite("Coding commands without a tree")
 struct DirectCodingTests {

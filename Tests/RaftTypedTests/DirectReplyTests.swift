@@ -2,6 +2,7 @@ import Foundation
 import Testing
 
 @testable import RaftReplica
+@testable import RaftTyped
 
 @Suite("Coding replies without their wrappers")
 struct DirectReplyTests {

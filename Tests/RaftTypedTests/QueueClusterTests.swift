@@ -5,6 +5,7 @@ import Testing
 
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 private struct PlainShop: TypedStateMachine {
   static let commands: [any TypedCommand<PlainShop>.Type] = [Sell.self]

@@ -6,6 +6,7 @@ import Testing
 
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 extension CodableMachine where State: TypedStateMachine {
   fileprivate mutating func perform(_ command: some TypedCommand<State>, revision: UInt64, time: UInt64 = 0)

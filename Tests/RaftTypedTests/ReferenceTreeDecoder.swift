@@ -1,6 +1,7 @@
 import RaftCore
 
 @testable import RaftReplica
+@testable import RaftTyped
 
 extension CodableValueTree {
   /// Decodes a value from a tree, as release 0.9 does. Entries that it has stored must decode to the same values today.

@@ -5,6 +5,7 @@ import Testing
 
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 @Suite("Tables in a state machine equal sorted arrays")
 struct TableModelTests {

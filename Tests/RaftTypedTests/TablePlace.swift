@@ -4,6 +4,7 @@ import Testing
 
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 /// The place of a machine's tables in a test, which outlasts the machine.
 final class TablePlace {

@@ -5,6 +5,7 @@ import Testing
 
 @testable import RaftReplica
 @testable import RaftReplicaSupport
+@testable import RaftTyped
 
 @Suite("Tables beside older code, and mistakes in them")
 struct TableRolloutTests {

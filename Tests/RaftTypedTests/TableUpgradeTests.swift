@@ -5,6 +5,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftTyped
 
 /// A machine with one field of any type.
 private struct One<Field: Codable & Sendable>: CodableStateMachine {
