@@ -1,5 +1,6 @@
 import Testing
 
+@testable import RaftClient
 @testable import RaftReplica
 
 @Suite("The frames between a client and a replica")

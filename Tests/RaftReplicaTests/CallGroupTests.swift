@@ -165,7 +165,8 @@ struct CallGroupTests {
   @Test("a caller that blocks its thread doesn't hold up the others of its group", .realTime)
   func blockingCaller() async throws {
     let replicas = try await start()
-    let (others, isTaken) = (DispatchGroup(), Mutex(false))
+    let others = DispatchGroup()
+    let isTaken = Mutex(false)
     for _ in 0..<31 { others.enter() }
     @Sendable func didReturn() {
       guard isTaken.withLock({ exchange(&$0, with: true) }) else {

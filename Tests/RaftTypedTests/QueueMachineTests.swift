@@ -197,10 +197,12 @@ struct QueueMachineTests {
     var machine = CodableMachine(Depot())
     let hold = Depot.Hold(numbers: 0..<2, milliseconds: 10)
     _ = machine.perform(hold, revision: 1)
-    machine.didSkip(.init(AnyTypedCommand(hold)), at: 10)
-    machine.didSkip(.init(AnyTypedCommand(TimerCommand<Depot>())), at: 9)
+    machine.didSkip(ByteReader(CodableMachine<Depot>.Command(AnyTypedCommand(hold)).encoded()), at: 10)
+    machine.didSkip(
+      ByteReader(CodableMachine<Depot>.Command(AnyTypedCommand(TimerCommand<Depot>())).encoded()), at: 9)
     #expect(machine.state.timers.count == 2)
-    machine.didSkip(.init(AnyTypedCommand(TimerCommand<Depot>())), at: 10)
+    machine.didSkip(
+      ByteReader(CodableMachine<Depot>.Command(AnyTypedCommand(TimerCommand<Depot>())).encoded()), at: 10)
     #expect(machine.state.timers.map { ($0.command as? Depot.Lapse)?.number } == [1])
     #expect(machine.state.lapsed == [])
   }
