@@ -75,6 +75,19 @@ private final class Verdicts: Sendable {
   }
 }
 
+/// The first of them to return blocks its thread until all others have returned.
+private final class Callers: Sendable {
+  private let others = DispatchGroup()
+  private let isTaken = Mutex(false)
+
+  init(_ count: Int) { for _ in 1..<count { others.enter() } }
+
+  func didReturn() {
+    guard !isTaken.withLock({ exchange(&$0, with: true) }) else { return others.leave() }
+    #expect(others.wait(timeout: .now() + 30) == .success)
+  }
+}
+
 private final class QueueExecutor: TaskExecutor, @unchecked Sendable {
   private let queue = DispatchQueue(label: "preferred")
   private let key = DispatchSpecificKey<Bool>()
@@ -165,21 +178,12 @@ struct CallGroupTests {
   @Test("a caller that blocks its thread doesn't hold up the others of its group", .realTime)
   func blockingCaller() async throws {
     let replicas = try await start()
-    let others = DispatchGroup()
-    let isTaken = Mutex(false)
-    for _ in 0..<31 { others.enter() }
-    @Sendable func didReturn() {
-      guard isTaken.withLock({ exchange(&$0, with: true) }) else {
-        #expect(others.wait(timeout: .now() + 30) == .success)
-        return
-      }
-      others.leave()
-    }
+    let callers = Callers(32)
     try await withThrowingDiscardingTaskGroup { group in
       for caller in 0..<32 {
         group.addTask {
           try await replicas[0].propose(Mark(number: caller))
-          didReturn()
+          callers.didReturn()
         }
       }
     }
