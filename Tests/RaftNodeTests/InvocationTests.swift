@@ -96,8 +96,13 @@ struct OriginalCommandLineTests {
     let plan = try plan("--ip", "h:1", "-d")
     #expect(plan.settings.store == .database)
     #expect(plan.settings.volume.isSynced)
-    #expect(try RaftNodeTests.plan(["--ip", "h:1"] + spelling) == plan)
-    #expect(try RaftNodeTests.plan(spelling + ["--ip", "h:1"]) == plan)
+    // A node may start empty in a directory that its options name, so naming the default one makes a difference.
+    let expected =
+      spelling.contains("--volume")
+      ? try RaftNodeTests.plan(["--ip", "h:1", "-d", "--volume", "./data"]) : plan
+    #expect(expected.settings.volume == plan.settings.volume)
+    #expect(try RaftNodeTests.plan(["--ip", "h:1"] + spelling) == expected)
+    #expect(try RaftNodeTests.plan(spelling + ["--ip", "h:1"]) == expected)
   }
 
   @Test("a key or certificates protect a node, and contradictory security options are rejected", .tags(.slow))

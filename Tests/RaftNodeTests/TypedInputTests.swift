@@ -181,7 +181,7 @@ struct TypedInputTests {
       where path.hasSuffix(".swift") {
         let file = folder.appending(path: path)
         let text = try String(contentsOf: file, encoding: .utf8)
-        for match in text.matches(of: /(?s)@(?:Option|Argument)\((.*?)\)\s+var\s+(\w+)/) {
+        for match in text.matches(of: /(?s)@(?:Option|Argument)\((.*?)\)\s+(?:package )?var\s+(\w+)/) {
           count += 1
           let names = ["\(match.2)", "\(file.deletingPathExtension().lastPathComponent).\(match.2)"]
           let hasParser = ["transform:", "read:", "\\."].contains { match.1.contains($0) }

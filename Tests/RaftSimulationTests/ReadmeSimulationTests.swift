@@ -11,6 +11,7 @@ private struct Ledger: TypedStateMachine {
 
 private struct Deposit: TypedCommand {  // deterministic: no clock, no randomness
   static let name = "deposit"
+  static let hasPlainFields = true  // optional, and faster: no CodingKeys or custom coding
   var account: String
   var amount: Int
 

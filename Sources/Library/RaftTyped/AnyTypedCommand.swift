@@ -52,10 +52,14 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   @usableFromInline let stored: any StoredCommandResult
   /// Whether the command has thrown.
   @usableFromInline let isRefusal: Bool
+  /// Whether it has passed through the default `apply` of its machine, which shows that the program has none of its own.
+  @usableFromInline var isUnwrapped = false
+  /// The type of its command. Asking the runtime for that of `stored` takes longer.
+  @usableFromInline let commandType: any (Codable & Sendable).Type
 
   @inlinable init<Command: TypedCommand>(_ stored: CodableCommandResult<Command>) {
-    if case .failure = stored.result { isRefusal = true } else { isRefusal = false }
-    self.stored = stored
+    isRefusal = stored.isRefusal
+    (self.stored, commandType) = (stored, Command.self)
   }
 
   /// Returns the reply or the refusal; nil if it belongs to another type of command.
@@ -63,7 +67,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   public func result<Command: TypedCommand<State>>(of type: Command.Type) -> Result<
     Command.Reply, Command.Failure
   >? {
-    guard Swift.type(of: stored) == CodableCommandResult<Command>.self else { return nil }
+    guard commandType == Command.self else { return nil }
     return _identityCast(stored, to: CodableCommandResult<Command>.self).result
   }
 
@@ -113,6 +117,7 @@ package struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult,
     try result.write(into: &writer)
   }
 
+  @inlinable var isRefusal: Bool { if case .failure = result { true } else { false } }
   @usableFromInline package var description: String { "\(result)" }
 }
 
@@ -133,10 +138,15 @@ extension TypedCommand {
   @_documentation(visibility: package)
   @inlinable
   public func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State> {
+    AnyTypedReply(result(applyingTo: &state, at: context))
+  }
+
+  @inlinable @inline(__always)
+  func result(applyingTo state: inout State, at context: ApplyContext) -> CodableCommandResult<Self> {
     do throws(Failure) {
-      return AnyTypedReply(CodableCommandResult<Self>(.success(try apply(to: &state, at: context))))
+      return CodableCommandResult(.success(try apply(to: &state, at: context)))
     } catch {
-      return AnyTypedReply(CodableCommandResult<Self>(.failure(error)))
+      return CodableCommandResult(.failure(error))
     }
   }
 

@@ -88,10 +88,23 @@ extension TypedCommand {
   public static func makeRunner(isOfLibrary: Bool) -> CommandRunner {
     let coder = CommandCoder(Self.self, named: name, hasPlainFields: hasPlainFields)
     return CommandRunner(coder, isOfLibrary: isOfLibrary) { coder, run, state, next in
+      // The program may have given its machine an `apply` for all commands. If the first reply shows that it hasn't, the
+      // others need no wrapper.
+      var isUnwrapped = false
       while let command = coder.decode(run.entry, run.range, as: Self.self) {
-        // The program may have given its machine an `apply` for all commands.
-        let reply = state.assumingMemoryBound(to: State.self).pointee.apply(
-          AnyTypedCommand(command), at: run.context)
+        let state = state.assumingMemoryBound(to: State.self)
+        guard !isUnwrapped else {
+          let result = command.result(applyingTo: &state.pointee, at: run.context)
+          run.hasThrown = result.isRefusal
+          guard
+            next(
+              &run,
+              run.keepsOutcomes ? BoxedOutcome(CodableMachine<State>.Outcome(AnyTypedReply(result))) : nil)
+          else { return false }
+          continue
+        }
+        let reply = state.pointee.apply(AnyTypedCommand(command), at: run.context)
+        isUnwrapped = reply.isUnwrapped
         run.hasThrown = reply.isRefusal
         guard next(&run, run.keepsOutcomes ? BoxedOutcome(CodableMachine<State>.Outcome(reply)) : nil) else {
           return false

@@ -111,7 +111,9 @@ extension TypedStateMachine {
   public mutating func apply(_ command: AnyTypedCommand<Self>, at context: ApplyContext) -> AnyTypedReply<
     Self
   > {
-    command.value.reply(applyingTo: &self, at: context)
+    var reply = command.value.reply(applyingTo: &self, at: context)
+    reply.isUnwrapped = true
+    return reply
   }
 
   /// Returns the command's ``TypedCommand/minimumMachineVersion``, and at least the version of its type.

@@ -66,7 +66,7 @@ struct ForeignNodes: Sendable {
   /// - Parameter rivals: The peers because of which this node serves nobody.
   func problems(of status: NodeStatus, yieldingTo rivals: [String], now: UInt64) -> [Problem] {
     let problems = copies.filter { now < $0.until }.map { Problem.duplicate(at: $0.address, of: $0.original) }
-    let others = Set(foreignAddresses(among: nil, now: now) + rivals).sorted()
+    let others = (foreignAddresses(among: nil, now: now).filter { !rivals.contains($0) } + rivals).sorted()
     guard !others.isEmpty, status.clusterID != nil else { return problems }
     // Without a leader, no member can be replaced.
     let members = status.members.filter { $0.store == .durable && status.leaderAddress != nil }.map(\.address)

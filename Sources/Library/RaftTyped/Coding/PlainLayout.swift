@@ -134,7 +134,8 @@ struct PlainLayout: @unchecked Sendable {
       guard let base = bytes.baseAddress, range.upperBound <= bytes.count else { return false }
       var (next, count) = (base + range.lowerBound, 0)
       let end = base + range.upperBound
-      while count < fields.count, Self.read(fields[count], from: &next, before: end, into: value) {
+      for field in fields {
+        guard Self.read(field, from: &next, before: end, into: value) else { break }
         count &+= 1
       }
       if count == fields.count, next == end { return true }
@@ -148,9 +149,7 @@ struct PlainLayout: @unchecked Sendable {
     _ field: Field, from next: inout UnsafeRawPointer, before end: UnsafeRawPointer,
     into value: UnsafeMutableRawPointer
   ) -> Bool {
-    guard field.prefix.count < end - next, let prefix = field.prefix.baseAddress,
-      memcmp(next, prefix, field.prefix.count) == 0
-    else { return false }
+    guard field.prefix.count < end - next, next.begins(with: field.prefix) else { return false }
     let (tag, place) = (next.load(fromByteOffset: field.prefix.count, as: UInt8.self), value + field.offset)
     next += field.prefix.count &+ 1
     switch field.kind {
@@ -237,6 +236,23 @@ struct PlainLayout: @unchecked Sendable {
 }
 
 extension UnsafeRawPointer {
+  /// Returns whether the next bytes equal at least two others. Calling `memcmp` would take longer than comparing a name.
+  @inline(__always)
+  fileprivate func begins(with other: UnsafeRawBufferPointer) -> Bool {
+    guard let start = other.baseAddress else { return true }
+    @inline(__always) func compare<Word: FixedWidthInteger & BitwiseCopyable>(as word: Word.Type) -> Bool {
+      var offset = other.count &- MemoryLayout<Word>.size
+      while offset > 0 {
+        guard (self + offset).loadUnaligned(as: word) == (start + offset).loadUnaligned(as: word) else {
+          return false
+        }
+        offset &-= MemoryLayout<Word>.size
+      }
+      return loadUnaligned(as: word) == start.loadUnaligned(as: word)
+    }
+    return other.count >= 8 ? compare(as: UInt64.self) : compare(as: UInt16.self)
+  }
+
   /// Returns the bits of an integer of 1, 2, 4 or 8 bytes.
   @inline(__always)
   fileprivate func loadInteger(of size: Int) -> UInt64 {
