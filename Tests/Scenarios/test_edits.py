@@ -318,10 +318,13 @@ def test_a_provision_file_changes_nothing_by_the_ambiguous_name_0(raftnode, tmp_
         return operator.run("namespaces", "show", "default", "--json").stdout
 
     file, applied = tmp_path / "provision", "config set maxmemory 8mb -n 0\n"
+    # With any user, only an admin may see a namespace.
+    applied += "user add boss --role admin --password-file password\n"
     (tmp_path / "password").write_text("secret")
     declare(applied)
     with Cluster(raftnode, 1, arguments=["--provision", str(file)]) as cluster:
         operator, node = Place(cluster), cluster.nodes[0]
+        operator.environment = {**operator.environment, "RAFTNODE_USER": "boss", "RAFTNODE_PASSWORD": "secret"}
         operator.run("put", "k", "other", "-n", 0)
         node.stop()
         cluster.start()

@@ -58,11 +58,14 @@ extension ClientMemory {
     let growth = bytes - link.checkedBytes
     guard max(growth, link.grownBufferBytes) >= ClientBackpressure.mediumBytes else { return }
     link.grownBufferBytes = 0
-    let isExhausted = link.budget.isExhausted
+    let lacksAddresses = held > former && link.budget.lacksAddresses
+    let isExhausted = lacksAddresses || link.budget.isExhausted
     guard isExhausted || growth >= ClientBackpressure.mediumBytes else { return }
     let clients = sample(link)
     if isExhausted {
-      perform(link.backpressure.relieveExhaustion(among: clients, allBytes: bytes, grownBy: growth), link)
+      // A few closed connections leave only holes that are too small for the next buffer, so all above the share must go.
+      let wanted = lacksAddresses ? bytes : growth
+      perform(link.backpressure.relieveExhaustion(among: clients, allBytes: bytes, grownBy: wanted), link)
     }
     link.checkedBytes = bytes
   }
@@ -187,4 +190,15 @@ extension BaseClientHandler {
 
   /// Whether it has an incomplete request whose error would cost it no other reply.
   fileprivate var isRejectable: Bool { !isOver && announcedBytes != nil && canReceiveReason }
+}
+
+extension MemoryBudget {
+  /// Whether `ulimit -d` lets the heap grow only a little more. Its free blocks don't count, because a buffer that doubles
+  /// doesn't fit where the others were.
+  fileprivate var lacksAddresses: Bool {
+    guard let limit = allowance?.limit.dataBytes, let used = ProcessResourceUsage.memory?.data else {
+      return false
+    }
+    return limit - used < min(bytes / 16, 128 << 20)
+  }
 }
