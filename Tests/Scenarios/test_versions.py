@@ -141,7 +141,8 @@ def test_renewals_do_not_grow_a_full_cluster(single, protocol):
         redis.insist("SET", "session", value, "EX", 900)
         assert renewal_adds_a_version()
         shell.run("raftnode config set maxmemory 1000")
-        assert redis.call("SET", "other", 1).is_error
+        # A node looks at the settings that other clients have changed every 50 ms.
+        eventually("the cluster is full", lambda: redis.call("SET", "other", 1).is_error)
         eventually("versions stop growing", lambda: not renewal_adds_a_version())
         assert not any(renewal_adds_a_version() for _ in range(10)) and count() < 1000
         shell.run("raftnode config set maxmemory 0")

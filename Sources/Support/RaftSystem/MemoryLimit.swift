@@ -28,7 +28,7 @@ package struct MemoryLimit: Sendable {
   let statedBytes: Int?
   let groups: [ControlGroup]
   /// The limit of `ulimit -d`.
-  let dataBytes: Int?
+  package let dataBytes: Int?
   /// The limit on resident memory, which leaves out `ulimit -d`.
   let residentBytes: Int
 
