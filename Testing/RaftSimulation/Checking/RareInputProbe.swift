@@ -58,7 +58,8 @@ struct RareInputProbe {
       return "answers a read without a round of heartbeats"
     }
     for peer in core.status.peers {
-      if let rule = brokenRule(counting: peer, process(peer.id)) ?? brokenRule(sendingTo: peer) {
+      let process = process(peer.id)
+      if let rule = brokenRule(counting: peer, process) ?? brokenRule(sendingTo: peer, process) {
         return rule
       }
     }
@@ -114,13 +115,20 @@ struct RareInputProbe {
   }
 
   /// Tries a compaction while the peer receives a snapshot, and a leadership transfer to it.
-  private func brokenRule(sendingTo peer: PeerStatus) -> String? {
+  private func brokenRule(sendingTo peer: PeerStatus, _ process: UInt64) -> String? {
     var (copy, outputs) = (core, Outputs())
     if case .snapshot = peer.replication, peer.lastHeard + options.electionTimeoutTicksMin > now,
-      let last = core.snapshotsInUse.map(\.last.index).max(),
-      copy.compact(through: core.appliedIndex) > max(last, core.baseIndex)
+      let last = core.snapshotsInUse.map(\.last.index).max()
     {
-      return "compacts the entries that \(peer.id) needs after its snapshot"
+      // The log waits only for a peer that has a part of its snapshot to lose, so the peer reports a byte.
+      for snapshot in core.snapshotsInUse {
+        let reply = Message.Body.installSnapshotReply(.wants(fingerprint: snapshot.fingerprint, offset: 1))
+        copy.step(
+          Message(from: peer.id, to: core.id, term: core.term, body: reply), from: process, into: &outputs)
+      }
+      if copy.compact(through: core.appliedIndex) > max(last, core.baseIndex) {
+        return "compacts the entries that \(peer.id) needs after its snapshot"
+      }
     }
     guard (try? copy.transferLeadership(to: peer.id, into: &outputs)) != nil,
       outputs.messages.contains(where: { $0.body == .timeoutNow })
