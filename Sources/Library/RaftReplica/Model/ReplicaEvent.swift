@@ -141,7 +141,8 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
       "joined cluster \(cluster) of \(members.joined(separator: ", ")): catching up"
     case .configurationChanged(let configuration): configuration.words
     case .removed(let cluster):
-      "this node was removed from cluster \(cluster.map { "\($0)" } ?? "it was in")"
+      "this node was removed from cluster \(cluster.map { "\($0)" } ?? "it was in"), or another node has replaced it; "
+        + "to join again, move its directory aside, and start it empty"
     case .left(let cluster): "left cluster \(cluster.map { "\($0)" } ?? "it was in")"
     case .leaveFailed(let reason): "stopping without having left the cluster: \(reason)"
     case .removingAbsent(let address, let milliseconds):
