@@ -98,7 +98,10 @@ def check(results: records.Counts) -> int:
 
 def main() -> int:
     options = parse_options()
-    runs = [count(options.raftnode, options.library, options.only, options.top, options.profiles) for _ in range(options.runs)]
+    runs = [
+        count(options.raftnode, options.library, options.only, options.top, options.profiles)
+        for _ in range(options.runs)
+    ]
     if len(runs) > 1:
         print(f"the spread of {len(runs)} runs", *records.spreads(runs), sep="\n")
     if options.record:

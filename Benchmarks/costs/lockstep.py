@@ -41,7 +41,9 @@ class Thread:
 
 
 class Node:
-    def __init__(self, command: list[str], port: int, folder: Path, seed: int, line: socket.socket | None = None) -> None:
+    def __init__(
+        self, command: list[str], port: int, folder: Path, seed: int, line: socket.socket | None = None
+    ) -> None:
         """`line` becomes the input and output of the process."""
         self.port, self.folder = port, folder
         self.threads: list[Thread] = []
@@ -233,7 +235,8 @@ def conduct(
             command += ["--peers", ",".join(f"127.0.0.1:{port}" for port in ports)]
         conductor = Conductor([])
         for seed, port in enumerate(ports, 1):
-            conductor.nodes.append(node := Node([*command, "--ip", f"127.0.0.1:{port}"], port, folder / str(seed), seed))
+            node = Node([*command, "--ip", f"127.0.0.1:{port}"], port, folder / str(seed), seed)
+            conductor.nodes.append(node)
             stack.callback(node.end)
         conductor.await_cluster()
         yield conductor

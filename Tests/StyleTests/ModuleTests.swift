@@ -118,7 +118,8 @@ struct ModuleTests {
   @Test("only the adapters of RaftReplica ask what type a machine has")
   func machineCasts() {
     let cast = /(?:[Mm]achine|blank|hosted|applier|\bself)(?:\.self)? (?:as\?|is) (?:\(?any |Machine\b)/
-    for file in SourceTree.sources where file.module == "RaftReplica" && !file.path.hasSuffix("Adapter.swift") {
+    for file in SourceTree.sources where file.module == "RaftReplica" && !file.path.hasSuffix("Adapter.swift")
+    {
       // The driver gets its own applier back from a task of the store.
       for line in file.codeLines where line.has(" any ") && !line.has("any AnyApplier") {
         #expect(!line.contains(cast), "\(file.path) has '\(line)'")

@@ -13,7 +13,14 @@ WORK = ROOT / ".build/simulation-coverage"
 PROGRAM = WORK / "debug/raftsim"
 MODULES = [
     ROOT / "Sources" / name
-    for name in ("Library/RaftStateMachine", "Library/RaftTyped", "Library/RaftClient", "Library/RaftReplica", "Library/RaftServer", "RaftTransport")
+    for name in (
+        "Library/RaftStateMachine",
+        "Library/RaftTyped",
+        "Library/RaftClient",
+        "Library/RaftReplica",
+        "Library/RaftServer",
+        "RaftTransport",
+    )
 ]
 PROFILES = ["rough", "disk", "membership", "memory", "mixed"]
 
